@@ -13,7 +13,7 @@ extension HubSwarm {
       let wait = operation.timeout > .zero ? max(.zero, min(deadline - start, transport.options.longestWait)) : nil
       do throws(SwarmError) {
         let call = HubCall(request, in: name, waiting: wait, isCancellable: operation.isCancellable)
-        let reply = try await send(call, id: request.id).reading(operation.decode)
+        let reply = try await send(call, for: request).reading(operation.decode)
         guard reply.isPending, deadline > .now else { return reply.value }
         if let followUp = reply.followUp { (request, written) = (followUp, reply.value) }
       } catch {
@@ -38,8 +38,9 @@ extension HubSwarm {
     }
   }
 
-  private func send(_ call: HubCall, id: CommandID?) async throws(SwarmError) -> HubSuccess {
-    call.method == .get ? try await transport.read(call) : try await transport.write(call, id: id ?? transport.newID())
+  private func send(_ call: HubCall, for request: RemoteRequest) async throws(SwarmError) -> HubSuccess {
+    if request.method == .get || request.isRead { return try await transport.read(call) }
+    return try await transport.write(call, id: request.id ?? transport.newID())
   }
 }
 

@@ -92,7 +92,9 @@ extension HubSwarm: SwarmConnection {
   /// One key is written by the request whose answer shows it.
   public func performAndLook(_ request: Request) async throws(SwarmError) -> Aftermath {
     let (writes, lease) = request.writes
-    guard writes.count == 1, writes[0].content != .delete, case .object(let object) = writes[0].json else {
+    guard writes.count == 1, writes[0].content != .delete, writes[0].check == nil,
+      case .object(let object) = writes[0].json
+    else {
       return try await performThenLook(request)
     }
     var fields = object.fields.filter { $0.name != "state_key" }

@@ -4,14 +4,15 @@ import MoaiCRDT
 public struct ProposalStatus: Sendable, Hashable {
   public let id: ProposalID
   public let record: ProposalRecord
-  /// What is written on approval, as JSON: an array of writes.
+  /// What is written on approval, as JSON: an array of writes and checks.
   public let onApproval: StateValue
   /// How many may vote. A list does not say who.
   public let participants: Int
 
   package init(id: ProposalID, record: ProposalRecord) {
     self.init(
-      id: id, record: record, writes: .array(record.writes.map(\.json)), participants: record.electorate.count)
+      id: id, record: record, writes: record.change?.json ?? .array(record.writes.map(\.json)),
+      participants: record.electorate.count)
   }
 
   init(id: ProposalID, record: ProposalRecord, writes: StateValue, participants: Int) {
@@ -72,8 +73,9 @@ public struct ConsensusManager: Sendable {
     self.via = via
   }
 
-  /// Opens a proposal. `writes` are made in its author's name and in the entry that approves it, if what it is about is then as
-  /// it was; else none of them.
+  /// Opens a proposal. The entry that approves it makes all of `writes` in this agent's name, or none of them.
+  ///
+  /// Use ``StateSynchronizer/prepare(attempts:isolation:_:)`` to get writes that apply only while their reads hold.
   ///
   /// - Throws: `.refused` if a member cannot vote (`electorate_unreachable`), or the key that it is about is at another revision
   ///   (`condition_failed`); `.invalid` naming a field.

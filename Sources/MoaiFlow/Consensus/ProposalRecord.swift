@@ -5,6 +5,8 @@ public struct ProposalRecord: Sendable, Hashable {
   public let specification: ProposalSpecification
   /// What is written on approval, in the form that applies without history.
   package let writes: [KeyWrite]
+  /// The change that is planned and made on approval. A proposal with a change has no ``writes``.
+  private(set) var change: PendingChange?
   /// The value that it proposes for its subject, where it has a fallback.
   public let proposed: StateValue?
   public let author: AgentID
@@ -24,14 +26,14 @@ public struct ProposalRecord: Sendable, Hashable {
   /// The last entry that changed it.
   public internal(set) var revision: Revision
   /// About what it takes in memory, in bytes, without its electorate.
-  let weight: Int
+  private(set) var weight: Int
 
   /// When its time is over.
   public var deadline: Int64 { Deadlines.after(openedAt, specification.timeoutMilliseconds) }
 
   init(
-    _ specification: ProposalSpecification, writes: [KeyWrite], proposed: StateValue?, by author: AgentID,
-    electorate: [Elector], at revision: Revision, _ time: Int64
+    _ specification: ProposalSpecification, writes: [KeyWrite], change: PendingChange? = nil, proposed: StateValue?,
+    by author: AgentID, electorate: [Elector], at revision: Revision, _ time: Int64
   ) {
     // Who votes stands in the electorate.
     var specification = specification
@@ -40,9 +42,10 @@ public struct ProposalRecord: Sendable, Hashable {
     optionVotes = specification.options.map { _ in 0 }
     self.specification = specification
     self.writes = writes
+    self.change = change
     var writer = ByteWriter()
     writer.keyWrites(writes)
-    weight = specification.body.encodedSize + writer.bytes.count + (proposed?.encodedSize ?? 0) + 256
+    weight = specification.body.encodedSize + writer.bytes.count + (proposed?.encodedSize ?? change?.bytes ?? 0) + 256
     self.proposed = proposed
     self.author = author
     self.electorate = electorate
@@ -56,6 +59,11 @@ public struct ProposalRecord: Sendable, Hashable {
   var isUnsettled: Bool {
     guard let verdict = end?.verdict else { return true }
     return verdict.decision == .timeout && verdict.isApplied == nil && specification.fallback != nil
+  }
+
+  /// The decision for a task that waits for the proposal. An approval whose change did not apply is a rejection.
+  var decisionForTasks: Decision? {
+    change != nil && end?.verdict.isApplied == false ? .rejected : end?.verdict.decision
   }
 
   /// How much a member's vote counts.
@@ -236,6 +244,7 @@ extension ProposalRecord {
       writer.signed(end.time)
       end.verdict.encode(into: &writer)
     }
+    if let change { writer.pendingChanges([change]) }
     return writer.bytes
   }
 
@@ -284,5 +293,12 @@ extension ProposalRecord {
       let time = try reader.signed("end.time")
       end = ProposalEnd(revision: entry, time: time, verdict: try Verdict(from: &reader))
     }
+    guard !reader.isAtEnd else { return }
+    let changes = try reader.pendingChanges()
+    guard changes.count == 1, proposed == nil else {
+      throw reader.failure(.malformed("a proposal can have one change, and then no fallback"), "proposal.change")
+    }
+    change = changes[0]
+    weight += change?.bytes ?? 0
   }
 }

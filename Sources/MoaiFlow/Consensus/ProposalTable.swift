@@ -97,6 +97,9 @@ struct ProposalTable: Sendable {
     return (record.tally, record.decidingTally.early(by: rule))
   }
 
+  /// Takes back the vote of an entry that is refused after all.
+  mutating func restore(_ record: ProposalRecord, as id: ProposalID) { proposals[id] = record }
+
   private func elector(
     _ agent: AgentID, of id: ProposalID, at time: Int64
   ) throws(ConsensusRefusal) -> (Elector, VotingRule) {

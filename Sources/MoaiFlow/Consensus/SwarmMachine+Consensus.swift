@@ -118,12 +118,25 @@ extension SwarmMachine {
     for id in core.proposals.proposals.keys.sorted() { consultRule(of: id) }
   }
 
-  /// Asks the rule of a proposal that has one of its own; what it decides is an entry.
+  /// Appends the decision of a proposal's custom rule, unless it approves a change, which needs a plan first.
   mutating func consultRule(of id: ProposalID) {
+    guard let command = decisionByRule(on: id), core.approval(by: command, of: .journal) == nil else { return }
+    accept(entry(command))
+  }
+
+  /// The entries with which custom rules approve changes.
+  func approvalsByRules(only proposal: ProposalID?) -> [Entry] {
+    guard !options.votingRules.isEmpty, stopped == nil else { return [] }
+    let ids = proposal.map { [$0] } ?? core.proposals.proposals.keys.sorted()
+    return ids.filter { core.proposals[$0]?.change != nil }.compactMap(decisionByRule(on:))
+      .filter { core.approval(by: $0, of: .journal) != nil }.map { entry($0) }
+  }
+
+  private func decisionByRule(on id: ProposalID) -> Command? {
     guard let record = core.proposals[id], record.end == nil, case .custom(let name) = record.specification.rule,
       let decision = options.votingRules[name]?(ProposalStatus(id: id, record: record)), decision != .timeout
-    else { return }
-    accept(entry(.consensus(.decide(id, decision), epoch)))
+    else { return nil }
+    return .consensus(.decide(id, decision), epoch)
   }
 
   // MARK: Telling

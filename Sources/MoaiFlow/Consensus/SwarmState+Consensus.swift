@@ -14,55 +14,62 @@ extension SwarmState {
     switch command {
     case .propose(let specification, let writes, let proposed):
       let id = ProposalID(epoch: epoch, revision: revision)
-      try open(specification, writes, proposed, by: entry.author, as: id)
+      try open(specification, writes, proposed, by: entry, as: id)
       consensusNews.append(ConsensusNews(proposal: id, isDecided: false))
       return (.proposed(id), [])
     case .vote(let id, let choice, let signature):
       let vote = Vote(choice: choice, signature: signature, revision: revision)
-      return try cast(vote, by: entry.author, on: id, in: &transaction, expired: expired)
+      return try cast(vote, by: entry, on: id, in: &transaction, expired: expired)
     case .detailedVote(let id, let choice, let option, let reason):
       let vote = Vote(choice: choice, signature: nil, revision: revision, option: option, reason: reason)
-      return try cast(vote, by: entry.author, on: id, in: &transaction, expired: expired)
+      return try cast(vote, by: entry, on: id, in: &transaction, expired: expired)
     case .settle(let id):
       let record = try proposals.open(id)
       guard time >= record.deadline else { throw ConsensusRefusal.notDue(id) }
       let decision = record.decidingTally.late(by: record.specification.rule)
-      let (verdict, changes) = try conclude(id, decision, in: &transaction, expired: expired)
+      let (verdict, changes) = try conclude(id, decision, by: entry, in: &transaction, expired: expired)
       return (.decided(id, verdict), changes)
     case .decide(let id, let decision):
       let record = try proposals.open(id)
       guard time < record.deadline else { throw ConsensusRefusal.overdue(id) }
       guard case .custom = record.specification.rule else { throw ConsensusRefusal.notDue(id) }
-      let (verdict, changes) = try conclude(id, decision, in: &transaction, expired: expired)
+      let (verdict, changes) = try conclude(id, decision, by: entry, in: &transaction, expired: expired)
       return (.decided(id, verdict), changes)
     }
   }
 
   private mutating func cast(
-    _ vote: Vote, by agent: AgentID, on id: ProposalID, in transaction: inout Transaction, expired: Set<Int>
-  ) throws(ConsensusRefusal) -> (ConsensusOutcome, [StateChange]) {
-    let (tally, decision) = try proposals.vote(vote, by: agent, on: id, roster, time)
+    _ vote: Vote, by entry: Entry, on id: ProposalID, in transaction: inout Transaction, expired: Set<Int>
+  ) throws -> (ConsensusOutcome, [StateChange]) {
+    // Only the approval of a change can be refused after the vote is counted.
+    let before = proposals[id]?.change == nil ? nil : proposals[id]
+    let (tally, decision) = try proposals.vote(vote, by: entry.author, on: id, roster, time)
     guard let decision else { return (.voted(id, .open(tally)), []) }
-    let (verdict, changes) = try conclude(id, decision, in: &transaction, expired: expired)
-    return (.voted(id, .decided(verdict)), changes)
+    do {
+      let (verdict, changes) = try conclude(id, decision, by: entry, in: &transaction, expired: expired)
+      return (.voted(id, .decided(verdict)), changes)
+    } catch {
+      if let before { proposals.restore(before, as: id) }
+      throw error
+    }
   }
 
   // MARK: Opening
 
   private mutating func open(
-    _ specification: ProposalSpecification, _ writes: [KeyWrite], _ proposed: StateValue?, by author: AgentID,
+    _ specification: ProposalSpecification, _ writes: [KeyWrite], _ proposed: StateValue?, by entry: Entry,
     as id: ProposalID
   ) throws {
     if let (key, asked) = specification.place {
-      let current = currentRevision(of: key)
+      let current = state.revision(of: key)
       guard current == asked else { throw StateRefusal.conditionFailed(key, current: current) }
       if specification.fallback != nil, type(of: key, proposedBy: writes) == .counter {
         throw ConsensusRefusal.counterFallback(key)
       }
     }
     let record = ProposalRecord(
-      specification, writes: writes, proposed: proposed, by: author, electorate: try electorate(of: specification),
-      at: revision, time)
+      specification, writes: writes, change: entry.action.pendingChanges.first ?? nil, proposed: proposed,
+      by: entry.author, electorate: try electorate(of: specification), at: revision, time)
     try proposals.insert(id, record)
     deadlines.set(.settleProposal(id), at: record.deadline)
   }
@@ -98,12 +105,6 @@ extension SwarmState {
     return electorate
   }
 
-  /// The last entry that changed a key; 0: it is absent.
-  private func currentRevision(of key: StateKey) -> Revision {
-    guard let slot = state.keys.slot(of: key), !state.keys[slot].record.isDeleted else { return 0 }
-    return state.keys[slot].revision
-  }
-
   /// What the key holds; else what its policy says, or who proposes a value for it.
   private func type(of key: StateKey, proposedBy writes: [KeyWrite]) -> CRDTType {
     if let slot = state.keys.slot(of: key), !state.keys[slot].record.isDeleted {
@@ -116,20 +117,16 @@ extension SwarmState {
 
   // MARK: Deciding
 
-  /// What became of the writes that a decision brings.
-  private struct Execution {
-    var isApplied: Bool?
-    var reason: VerdictReason?
-    var keys: [KeyResult] = []
-    var changes: [StateChange] = []
-  }
-
   private mutating func conclude(
-    _ id: ProposalID, _ decision: Decision, in transaction: inout Transaction, expired: Set<Int>
-  ) throws(ConsensusRefusal) -> (Verdict, [StateChange]) {
+    _ id: ProposalID, _ decision: Decision, by entry: Entry, in transaction: inout Transaction, expired: Set<Int>
+  ) throws -> (Verdict, [StateChange]) {
     let record = try proposals.open(id)
     var execution = Execution()
-    if decision == .approved, !record.writes.isEmpty {
+    if decision == .approved, let change = record.change {
+      execution =
+        try staleSubject(of: record).map { Execution(isApplied: false, reason: $0) }
+        ?? carryOut(change, by: entry.action.approvalPlan, in: &transaction, expired: expired)
+    } else if decision == .approved, !record.writes.isEmpty {
       let writes = DecidedWrites(author: record.author, writes: record.writes)
       execution = carryOut(writes, of: record, in: &transaction, expired: expired)
     }
@@ -137,7 +134,7 @@ extension SwarmState {
       decision, record.tally, isApplied: execution.isApplied, reason: execution.reason, keys: execution.keys)
     proposals.end(id, verdict, at: revision, time)
     deadlines.set(.settleProposal(id), at: nil)
-    tasks.note(decision, on: id, moment(), &deadlines)
+    tasks.note(proposals[id]?.decisionForTasks ?? decision, on: id, moment(), &deadlines)
     consensusNews.append(ConsensusNews(proposal: id, isDecided: true))
     var openRival: ProposalID?
     for company in proposals.companies(about: record.specification.subject) {
@@ -172,16 +169,14 @@ extension SwarmState {
   private mutating func carryOut(
     _ decided: DecidedWrites, of record: ProposalRecord, in transaction: inout Transaction, expired: Set<Int>
   ) -> Execution {
-    if let (key, asked) = record.specification.place {
-      let current = currentRevision(of: key)
-      guard current == asked else {
-        return Execution(isApplied: false, reason: .changed(key, current: current, since: asked))
-      }
-    }
-    switch carryOut(decided, in: &transaction, expired: expired) {
-    case .success(let (keys, changes)): return Execution(isApplied: true, keys: keys, changes: changes)
-    case .failure(let refusal): return Execution(isApplied: false, reason: .refused(refusal))
-    }
+    if let reason = staleSubject(of: record) { return Execution(isApplied: false, reason: reason) }
+    return Execution(carryOut(decided, in: &transaction, expired: expired))
+  }
+
+  /// Nil unless the key that the proposal is about has changed.
+  func staleSubject(of record: ProposalRecord) -> VerdictReason? {
+    guard let (key, asked) = record.specification.place, state.revision(of: key) != asked else { return nil }
+    return .changed(key, current: state.revision(of: key), since: asked)
   }
 
   // MARK: The fallback

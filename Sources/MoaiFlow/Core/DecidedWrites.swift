@@ -7,11 +7,18 @@ struct DecidedWrites: Sendable {
 }
 
 extension SwarmState {
-  /// Makes writes that somebody had prepared before, all of them or none. A refusal leaves what decided about them as it is.
+  /// Makes the writes of a decision or an answer, all or none. A refusal does not undo the decision.
+  ///
+  /// - Parameter verdicts: nil for plain writes, which keep the rules of the release that introduced them.
   mutating func carryOut(
-    _ decided: DecidedWrites, in transaction: inout Transaction, expired: Set<Int>
+    _ decided: DecidedWrites, verdicts: [SchemaVerdict]? = nil, in transaction: inout Transaction, expired: Set<Int>
   ) -> Result<(keys: [KeyResult], changes: [StateChange]), StateRefusal> {
     transaction = transaction.next(by: agents.index(of: decided.author), decided.author)
+    if let verdicts {
+      transaction.verdicts = verdicts
+      transaction.followsCorrectedRules = true
+      transaction.reportsAllLosses = true
+    }
     do {
       let written = try write(decided.writes, in: &transaction, expired: expired)
       decidedWrites = decided

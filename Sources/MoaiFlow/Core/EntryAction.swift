@@ -17,6 +17,12 @@ extension Entry {
     indirect case copies(CopyCommand, CopyEditStamp?)
     /// A settings command that applies only if the current settings have this fingerprint.
     indirect case settingsChange(Command, replacing: UInt64)
+    /// Uses up the command ID of a request whose check has failed, and writes nothing (rule §4.20).
+    indirect case failedCheck(StateKey, DocumentPath)
+    /// Opens a proposal with its change, or asks a question with one for each choice (rule §8.7).
+    indirect case submission(Command, [PendingChange?])
+    /// A vote, an answer or a decision that approves a change, with the planned result of that change.
+    indirect case approval(Command, ApprovalPlan)
     /// Claims a notification by using up its command ID, so that only one process delivers it.
     case notificationClaim
     /// Removes the records and names of agents that left long ago (rule §7.8).
@@ -32,6 +38,8 @@ package struct WriteTerms: Sendable, Hashable {
   package var copyEdit: CopyEditStamp?
   /// For the written keys that have a schema (rule §4.19).
   package var verdicts: [SchemaVerdict] = []
+  /// The keys that the write depends on, apart from those that it patches (rule §4.20).
+  package var checks: [KeyRevision] = []
 }
 
 extension Entry.Action {
@@ -44,9 +52,11 @@ extension Entry.Action {
   /// The closest released command. The journal stores it, and ``Entry/command`` shows it.
   var releasedCommand: Command {
     switch self {
-    case .command(let command), .write(let command, _), .settingsChange(let command, _): command
+    case .command(let command), .write(let command, _), .settingsChange(let command, _),
+      .submission(let command, _), .approval(let command, _):
+      command
     case .conflict(let conflict): .state(.write(conflict.checks))
-    case .copies, .notificationClaim, .agentSweep: .journal(.tick)
+    case .copies, .failedCheck, .notificationClaim, .agentSweep: .journal(.tick)
     }
   }
 
@@ -56,7 +66,7 @@ extension Entry.Action {
     case .write(_, let terms): terms.copyEdit
     case .conflict(let conflict): conflict.copyEdit
     case .copies(_, let edit): edit
-    case .command, .settingsChange, .notificationClaim, .agentSweep: nil
+    case .command, .settingsChange, .failedCheck, .submission, .approval, .notificationClaim, .agentSweep: nil
     }
   }
 
@@ -65,9 +75,13 @@ extension Entry.Action {
     switch self {
     case .write(_, let terms): terms.settles
     case .conflict(let conflict): conflict.replaces
-    case .command, .copies, .settingsChange, .notificationClaim, .agentSweep: nil
+    case .command, .copies, .settingsChange, .failedCheck, .submission, .approval, .notificationClaim, .agentSweep: nil
     }
   }
+
+  /// The changes that the entry submits for approval.
+  var pendingChanges: [PendingChange?] { if case .submission(_, let changes) = self { changes } else { [] } }
+  var approvalPlan: ApprovalPlan? { if case .approval(_, let plan) = self { plan } else { nil } }
 }
 
 extension Command {

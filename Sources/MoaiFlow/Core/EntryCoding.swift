@@ -24,6 +24,10 @@ extension Entry {
   private static let largeSwarmVersion: UInt64 = 10
   /// The version of a settings change that names the settings that it replaces. It has the rules of version 9.
   static let settingsChangeVersion: UInt64 = 11
+  /// The version of an entry that names its action with a tag. It has the rules of version 9.
+  ///
+  /// Only an entry with checks, or one that submits or approves a change, has this version.
+  static let taggedVersion: UInt64 = 12
 
   /// The most bytes that an entry has beside its command.
   static let frameBytes = 336
@@ -43,6 +47,10 @@ extension Entry {
     writer.fixed64(id.high)
     writer.fixed64(id.low)
     writer.fixed64(requestHash)
+    if version == Entry.taggedVersion {
+      action.encodeTagged(into: &writer)
+      return writer.bytes
+    }
     if case .settingsChange(_, let replaced) = action { writer.fixed64(replaced) }
     let command = command
     command.encode(into: &writer)
@@ -62,31 +70,20 @@ extension Entry {
     }
     let startsLargeSwarm = version == Entry.largeSwarmVersion
     if startsLargeSwarm { version = try reader.varint("entry.version") }
-    guard version <= Entry.liveDocumentsVersion || version == Entry.settingsChangeVersion else {
+    guard version <= Entry.taggedVersion, version != Entry.largeSwarmVersion else {
       throw reader.failure(.unknownVersion(version), "entry.version")
     }
     let author = try reader.agent("entry.author")
     let via = try reader.bool("entry.via") ? try reader.agent("entry.via") : nil
     let id = CommandID(high: try reader.fixed64("entry.id"), low: try reader.fixed64("entry.id"))
     let hash = try reader.fixed64("entry.request_hash")
-    let replaced = version == Entry.settingsChangeVersion ? try reader.fixed64("entry.replaced_settings") : nil
-    let command = try Command(from: &reader)
     var failureCause: FailureCause?
-    if case .agent(.fail) = command, version == Entry.sessionRulesVersion, !reader.isAtEnd {
-      failureCause = try FailureCause(from: &reader)
-    }
-    let hasTerms = version >= Entry.documentRulesVersion && command.canHaveTerms
-    let action =
-      if let replaced {
-        Action.settingsChange(command, replacing: replaced)
-      } else if hasTerms {
-        try Action(command, by: author, version: version, termsFrom: &reader)
-      } else {
-        Action(command, by: author, version: version)
-      }
-    try reader.finish("entry")
-    guard action.allows(version, as: command) else {
-      throw reader.failure(.notCanonical("such an entry cannot have version \(version)"), "entry.version")
+    let action: Action
+    if version == Entry.taggedVersion {
+      action = try Action(taggedFrom: &reader)
+      try reader.finish("entry")
+    } else {
+      action = try Action(by: author, version: version, from: &reader, failureCause: &failureCause)
     }
     self.init(author: author, via: via, id: id, requestHash: hash, action: action, version: version)
     self.sentAt = sentAt
@@ -108,8 +105,31 @@ extension Entry.Action {
     }
   }
 
+  /// Reads the rest of an entry of a version before ``Entry/taggedVersion``.
+  fileprivate init(
+    by author: AgentID, version: UInt64, from reader: inout ByteReader, failureCause: inout FailureCause?
+  ) throws(DecodingFailure) {
+    let replaced = version == Entry.settingsChangeVersion ? try reader.fixed64("entry.replaced_settings") : nil
+    let command = try Command(from: &reader)
+    if case .agent(.fail) = command, version == Entry.sessionRulesVersion, !reader.isAtEnd {
+      failureCause = try FailureCause(from: &reader)
+    }
+    if let replaced {
+      self = .settingsChange(command, replacing: replaced)
+    } else if version >= Entry.documentRulesVersion, command.canHaveTerms {
+      try self.init(command, by: author, version: version, termsFrom: &reader)
+    } else {
+      self.init(command, by: author, version: version)
+    }
+    try reader.finish("entry")
+    guard allows(version, as: command) else {
+      throw reader.failure(.notCanonical("such an entry cannot have version \(version)"), "entry.version")
+    }
+  }
+
   /// The oldest version that can express the action.
   var version: UInt64 {
+    if case .write(_, let terms) = self, !terms.checks.isEmpty { return Entry.taggedVersion }
     if coversRun { return Entry.liveDocumentsVersion }
     switch self {
     case .command(let command): return command.version
@@ -119,6 +139,7 @@ extension Entry.Action {
     case .conflict(let conflict): return conflict.copyEdit == nil ? Entry.documentRulesVersion : Entry.copyRulesVersion
     case .copies, .agentSweep: return Entry.copyRulesVersion
     case .settingsChange: return Entry.settingsChangeVersion
+    case .failedCheck, .submission, .approval: return Entry.taggedVersion
     case .notificationClaim: return 0
     }
   }
@@ -140,7 +161,7 @@ extension Entry.Action {
     case .write(_, let terms): verdicts = terms.verdicts
     case .conflict(let recorded): conflict = recorded
     case .copies(let command, _): copyCommand = command
-    case .command, .settingsChange, .notificationClaim, .agentSweep: break
+    case .command, .settingsChange, .failedCheck, .submission, .approval, .notificationClaim, .agentSweep: break
     }
     writer.optionalRevision(settles)
     writer.maybe(conflict) { conflict, writer in

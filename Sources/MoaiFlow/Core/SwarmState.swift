@@ -184,9 +184,14 @@ package struct SwarmState: Sendable {
       if let edit = entry.action.copyEdit { try admit(edit, of: entry) }
       if let id = entry.action.settles, conflicts[id] == nil { throw DocumentRefusal.unknownConflict(id) }
       switch entry.action {
-      case .command(let command):
+      case .failedCheck(let key, let path): throw DocumentRefusal.checkFailed(key, path)
+      case .approval(let command, let plan):
+        try state.require(plan.premises)
+        return try execute(command, of: entry, in: &transaction, expired: expired, event: &event)
+      case .command(let command), .submission(let command, _):
         return try execute(command, of: entry, in: &transaction, expired: expired, event: &event)
       case .write(let command, let terms):
+        try state.require(terms.checks)
         transaction.verdicts = terms.verdicts
         let (result, changes) = try execute(command, of: entry, in: &transaction, expired: expired, event: &event)
         if let id = terms.settles, !result.isRefusal { conflicts.remove(id) }
@@ -258,7 +263,7 @@ package struct SwarmState: Sendable {
     case .reservation(let command, let epoch):
       return (.reservation(try apply(command, of: epoch, by: entry.author)), [])
     case .question(let command, let epoch):
-      let (outcome, changes) = try apply(command, of: epoch, by: entry.author, in: &transaction, expired: expired)
+      let (outcome, changes) = try apply(command, of: epoch, by: entry, in: &transaction, expired: expired)
       if decidedWrites != nil {
         lastTimestamp = timestamp
         digest(transaction)

@@ -60,7 +60,9 @@ struct EntryEffects: Sendable {
     var patches: [StateKey: PatchWrite] = [:]
     switch entry.action {
     case .write: for write in entry.writes { patches[write.key] = write.document }
-    case .command, .conflict, .copies, .settingsChange, .notificationClaim, .agentSweep: break
+    case .approval: for write in applied.decidedWrites?.writes ?? [] { patches[write.key] = write.document }
+    case .command, .conflict, .copies, .settingsChange, .failedCheck, .submission, .notificationClaim, .agentSweep:
+      break
     }
     for change in applied.changes {
       let header = state.state.keys.slot(of: change.key).map { state.state.keys[$0].record.header }

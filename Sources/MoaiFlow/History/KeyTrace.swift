@@ -94,7 +94,7 @@ struct KeyTrace {
 
   private mutating func prepare(for step: JournalWalk.Step, in state: SwarmState) -> Before {
     let record = state.record(of: key)
-    let writes = step.entry.writes
+    let writes = step.entry.action.approvalPlan?.writes ?? step.entry.writes
     if document == nil, writes.contains(where: { $0.key == key && $0.document != nil }) {
       document = DocumentTrace(of: key, in: state)
     }
@@ -108,11 +108,11 @@ struct KeyTrace {
   ) {
     var writes = step.entry.writes
     var touched = before.touched
-    let patch = writes.first { $0.key == key }?.document?.patch
     if let decided = applied.decidedWrites?.writes {
       writes = decided
       if writes.stateKeys.contains(key) { touched = snapshot(of: before.record, step.entry, writes) }
     }
+    let patch = writes.first { $0.key == key }?.document?.patch
     let author = KeyExplanation.Author(
       agent: applied.decidedWrites?.author ?? step.entry.author, timestamp: applied.timestamp, revision: step.revision)
     if document != nil, applied.changes.contains(where: { $0.key == key }) {

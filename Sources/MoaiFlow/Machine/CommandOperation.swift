@@ -33,15 +33,25 @@ struct CommandOperation<Answer: Sendable>: LocalOperation {
     case .begun, .read, .woken, .timedOut, .abandoned: break
     }
     if let stopped = swarm.stopped { throw stopped }
+    let entry = entry(in: swarm)
+    if let first = swarm.core.outcome(of: id, by: author, requestHash: entry.requestHash) {
+      return try finish(first, in: swarm)
+    }
+    // The caller must plan the change first. See ``Swarm/approve(_:shownChange:)``.
+    if let pending = swarm.core.approval(by: entry.command, of: author) {
+      throw .refused(.state(.notValidated(pending.change.keys[0])))
+    }
+    return .append(entry)
+  }
+
+  func entry(in swarm: borrowing SwarmMachine) -> Entry {
     // The hash covers the epoch. A retry of a command from before a restore must use the epoch of that time.
     let command = command(swarm.epoch(of: id, by: author))
     var writer = ByteWriter()
     command.untraced.encode(into: &writer)
     if followsWorkerRules { writer.varint(Entry.workerRulesVersion) }
-    let hash = writer.bytes.stableHash
-    if let first = swarm.core.outcome(of: id, by: author, requestHash: hash) { return try finish(first, in: swarm) }
-    let entry = Entry(author: author, via: via, id: id, requestHash: hash, command: command)
-    return .append(entry.followingWorkerRules(if: followsWorkerRules))
+    return Entry(author: author, via: via, id: id, requestHash: writer.bytes.stableHash, command: command)
+      .followingWorkerRules(if: followsWorkerRules)
   }
 
   private func finish(_ outcome: Outcome, in swarm: SwarmMachine) throws(SwarmError) -> OperationStep<Answer> {

@@ -153,9 +153,12 @@ extension SwarmMachine {
     case .planned(let terms): return .new(entry.planned(as: Entry.Action(command, terms: terms)))
     case .conflicted(let conflict): return .new(entry.planned(as: .conflict(conflict)))
     case .replacingSettings(let old): return .new(entry.planned(as: .settingsChange(command, replacing: old)))
+    case .proposing(let change): return .new(entry.planned(as: .submission(command, [change])))
     case .submitted: break
     }
-    if let key = core.settings.settings.firstWithSchema(of: command.keysWithNewValues) {
+    if let key = core.settings.settings.firstNeedingRehearsal(of: command.keysWithNewValues)
+      ?? core.approval(by: command, of: request.author)?.change.keys.first
+    {
       return .known(Outcome(revision: 0, result: .refused(.state(.notValidated(key)))))
     }
     return .new(writesOversizedValue(entry) ? entry.followingCorrectedRules() : entry)

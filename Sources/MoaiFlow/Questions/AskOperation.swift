@@ -9,6 +9,8 @@ struct AskOperation: LocalOperation {
   private let id: CommandID
   private let hash: UInt64
   private var past = PastValues()
+  /// One for each choice, or none if all writes are plain.
+  private var changes: [PendingChange?] = []
   /// Set once the question is in the journal.
   private var waiting: ReadOperation<QuestionStatus>?
 
@@ -27,6 +29,21 @@ struct AskOperation: LocalOperation {
     hash = writer.bytes.stableHash
   }
 
+  /// Prepares the changes of the choices that have a document write or a check. Call it before the first step.
+  mutating func prepareChanges(in swarm: Swarm) async throws(SwarmError) {
+    guard writes.contains(where: \.needsSnapshots), try await !swarm.hasOutcome(id, by: author, hash: hash) else {
+      return
+    }
+    for (choice, writes) in zip(question.choices, writes) {
+      let field = AskOperation.field(of: choice)
+      changes.append(writes.needsSnapshots ? try await swarm.pendingChange(of: writes, by: author, field: field) : nil)
+    }
+  }
+
+  private static func field(of choice: String) -> String {
+    "\(JSONPointer.root.appending("on_answer").appending(choice))"
+  }
+
   mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
     QuestionStatus
   > {
@@ -41,12 +58,13 @@ struct AskOperation: LocalOperation {
     try checkPerson(in: swarm)
     var planned: [[KeyWrite]] = []
     for (choice, writes) in zip(question.choices, writes) {
-      let place = JSONPointer.root.appending("on_answer").appending(choice)
-      planned.append(try swarm.plan(writes, &past, in: "\(place)", isDeferred: true))
+      let plain = writes.needsSnapshots ? [] : writes
+      planned.append(try swarm.plan(plain, &past, in: AskOperation.field(of: choice), isDeferred: true))
     }
     guard past.isComplete else { return .read }
     let command = Command.question(.ask(question, writes: planned), swarm.epoch)
-    return .append(Entry(author: author, via: via, id: id, requestHash: hash, command: command))
+    let entry = Entry(author: author, via: via, id: id, requestHash: hash, command: command)
+    return .append(changes.isEmpty ? entry : entry.planned(as: .submission(command, changes)))
   }
 
   /// Rejects an addressee that could never answer (rule §9.11).

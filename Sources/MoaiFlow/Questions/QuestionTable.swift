@@ -11,6 +11,8 @@ struct QuestionTable: Sendable {
     let question: Question
     /// What is written with an answer, in the order of the choices; empty once it has ended.
     var writes: [[KeyWrite]]
+    /// The choices' changes, in the same order. Such a choice has no ``writes``. Empty if there is no change.
+    var changes: [PendingChange?]
     let author: AgentID
     let askedAt: Int64
     var end: Question.End?
@@ -20,11 +22,25 @@ struct QuestionTable: Sendable {
 
     var deadline: Int64 { Deadlines.after(askedAt, question.timeoutMilliseconds) }
 
-    init(_ question: Question, writes: [[KeyWrite]], by author: AgentID, at revision: Revision, _ time: Int64) {
-      (self.question, self.writes, self.author, self.revision, askedAt) = (question, writes, author, revision, time)
+    init(
+      _ question: Question, writes: [[KeyWrite]], changes: [PendingChange?], by author: AgentID, at revision: Revision,
+      _ time: Int64
+    ) {
+      self.question = question
+      self.writes = writes
+      self.changes = changes
+      self.author = author
+      self.revision = revision
+      askedAt = time
       var writer = ByteWriter()
       for one in writes { writer.keyWrites(one) }
-      weight = writer.bytes.count + question.text.utf8.count
+      weight = writer.bytes.count + question.text.utf8.count + changes.reduce(0) { $0 + ($1?.bytes ?? 0) }
+    }
+
+    /// The change that an answer makes, while the question is open.
+    func change(for answer: String?) -> AuthoredChange? {
+      guard let index = answer.flatMap(question.choices.index(of:)), index < changes.count else { return nil }
+      return changes[index].map { AuthoredChange(change: $0, author: author) }
     }
   }
 
@@ -61,6 +77,7 @@ struct QuestionTable: Sendable {
     openBytes -= record.weight
     records[id]?.end = end
     records[id]?.writes = []
+    records[id]?.changes = []
     records[id]?.revision = revision
     ended.append(id)
     dirty.insert(id)
@@ -97,6 +114,9 @@ extension QuestionStatus {
     for (choice, writes) in choices {
       onAnswer = onAnswer.setting(UTF8String(choice), to: .array(writes.map(\.json)))
     }
+    for case (let choice, let change?) in zip(record.question.choices, record.changes) {
+      onAnswer = onAnswer.setting(UTF8String(choice), to: change.json)
+    }
     self.init(
       id: id, question: record.question, agent: record.author, askedAt: record.askedAt, deadline: record.deadline,
       onAnswer: onAnswer, end: record.end, revision: record.revision)
@@ -123,6 +143,7 @@ extension QuestionTable: RecordTable {
     writer.signed(record.askedAt)
     writer.bool(record.end != nil)
     record.end?.encode(into: &writer)
+    if !record.changes.isEmpty { writer.pendingChanges(record.changes) }
     return writer.bytes
   }
 
@@ -134,8 +155,11 @@ extension QuestionTable: RecordTable {
     let question = try Question(from: &reader)
     let writes = try reader.writesByChoice()
     let author = try reader.agent("question.author")
-    var record = Record(question, writes: writes, by: author, at: revision, try reader.signed("question.asked_at"))
-    if try reader.bool("question.end") { record.end = try Question.End(from: &reader) }
+    let askedAt = try reader.signed("question.asked_at")
+    let end = try reader.maybe("question.end", Question.End.init(from:))
+    let changes = reader.isAtEnd ? [] : try reader.pendingChanges()
+    var record = Record(question, writes: writes, changes: changes, by: author, at: revision, askedAt)
+    record.end = end
     guard records[id] == nil else { throw reader.failure(.malformed("question \(id) appears twice"), "questions.id") }
     put(record, id)
     if record.end == nil { reading.deadlines.set(.settleQuestion(id), at: record.deadline) }

@@ -46,7 +46,8 @@ public struct QuestionDesk: Sendable {
   ///
   /// - Parameters:
   ///   - question: the question to ask.
-  ///   - writes: the writes for each choice. They are made in the asker's name, in the same entry as the answer.
+  ///   - writes: the writes for each choice. They are made in the asker's name, in the same entry as the answer. Use
+  ///     ``StateSynchronizer/prepare(attempts:isolation:_:)`` to get writes that apply only while their reads hold.
   ///   - limit: the longest time to wait for the answer.
   ///   - id: makes a retry safe, because a command with the same ID is applied once.
   @discardableResult
@@ -67,17 +68,20 @@ public struct QuestionDesk: Sendable {
       let field = JSONPointer.root.appending("on_answer").appending(other.string)
       throw .invalid(field: "\(field)", "must be one of the choices")
     }
-    let operation = SwarmOperation(id: id, timeout: limit) {
-      AskOperation(
-        question, onAnswer: question.choices.map { writes[UTF8String($0)] ?? [] }, by: agent, via: via, id: $0)
-    } request: {
-      var fields = Question.form.fields(of: question)
-      let byChoice = writes.reduce(StateObject.empty) { $0.setting($1.key, to: .array($1.value.map(\.json))) }
-      if !writes.isEmpty { fields.add("on_answer", .object(byChoice)) }
-      return .post("questions", by: agent, fields)
-    } decode: {
-      try QuestionStatus.form.read($0)
-    }
+    let operation = SwarmOperation<QuestionStatus>(
+      runLocally: { swarm throws(SwarmError) in
+        var ask = AskOperation(
+          question, onAnswer: question.choices.map { writes[UTF8String($0)] ?? [] }, by: agent, via: via,
+          id: id ?? swarm.options.makeCommandID())
+        try await ask.prepareChanges(in: swarm)
+        return try await swarm.drive(ask, waiting: limit, clock: swarm.options.clock)
+      },
+      request: {
+        var fields = Question.form.fields(of: question)
+        let byChoice = writes.reduce(StateObject.empty) { $0.setting($1.key, to: .array($1.value.map(\.json))) }
+        if !writes.isEmpty { fields.add("on_answer", .object(byChoice)) }
+        return RemoteRequest.post("questions", by: agent, fields).with(id)
+      }, decode: { .init(value: try QuestionStatus.form.read($0)) }, timeout: limit, isCancellable: false)
     return try await connection.run(
       operation.polling(followUp: { .get("questions", "\($0.id)") }, while: { $0.end == nil }))
   }
@@ -92,6 +96,23 @@ public struct QuestionDesk: Sendable {
     try await end(.answer(question, answer), question, id)
   }
 
+  /// Answers a question whose diff the person has seen.
+  ///
+  /// With the ``ChangePreview/hash`` of the answer's change, that change may use the person's rights. An agent that a
+  /// policy's `writers` exclude can thus suggest a change. Pass the hash only after you have shown the diff.
+  @discardableResult
+  public func answer(
+    _ question: QuestionID, _ answer: String, changeHash: String?, id: CommandID? = nil
+  ) async throws(SwarmError) -> QuestionStatus {
+    let hash = try changeHash.map { text throws(SwarmError) in
+      guard let digits = Epoch(digits: text.utf8[...]) else {
+        throw .invalid(field: "/change_hash", "must be the hash of a change, which has 16 hexadecimal digits")
+      }
+      return digits.rawValue
+    }
+    return try await end(.answer(question, answer), question, id, shownChange: hash)
+  }
+
   /// Takes back a question of this agent.
   @discardableResult
   public func withdraw(_ question: QuestionID, id: CommandID? = nil) async throws(SwarmError) -> QuestionStatus {
@@ -99,23 +120,31 @@ public struct QuestionDesk: Sendable {
   }
 
   private func end(
-    _ command: QuestionCommand, _ question: QuestionID, _ id: CommandID?
+    _ command: QuestionCommand, _ question: QuestionID, _ id: CommandID?, shownChange: UInt64? = nil
   ) async throws(SwarmError) -> QuestionStatus {
     try command.check()
-    let operation = SwarmOperation<QuestionStatus?>(id: id) {
-      CommandOperation(by: agent, via: via, id: $0) {
-        .question(command, $0)
-      } read: { _, swarm in
-        .some(swarm.core.questions.status(of: question))
-      }
-    } request: {
-      guard case .answer(_, let answer) = command else {
-        return .post("questions", "\(question)", "withdraw", by: agent)
-      }
-      return .post("questions", "\(question)", "answer", by: agent, WireFields(["answer": StateValue(answer)]))
-    } decode: {
-      try QuestionStatus.form.read($0)
-    }
+    let operation = SwarmOperation<QuestionStatus?>(
+      runLocally: { swarm throws(SwarmError) in
+        let local = CommandOperation<QuestionStatus?>(by: agent, via: via, id: id ?? swarm.options.makeCommandID()) {
+          .question(command, $0)
+        } read: { _, swarm in
+          .some(swarm.core.questions.status(of: question))
+        }
+        do throws(SwarmError) { return try await swarm.drive(local) } catch .refused(.state(.notValidated)) {
+          let entry = try await swarm.drive(ReadOperation { local.entry(in: $0) })
+          _ = try await swarm.approve(entry, shownChange: shownChange).outcome.accepted()
+          return try await swarm.drive(ReadOperation { $0.core.questions.status(of: question) })
+        }
+      },
+      request: {
+        guard case .answer(_, let answer) = command else {
+          return RemoteRequest.post("questions", "\(question)", "withdraw", by: agent).with(id)
+        }
+        let fields = WireFields([
+          "answer": StateValue(answer), "change_hash": shownChange.map { StateValue(Epoch($0).description) },
+        ])
+        return RemoteRequest.post("questions", "\(question)", "answer", by: agent, fields).with(id)
+      }, decode: { .init(value: try QuestionStatus.form.read($0)) }, timeout: .zero, isCancellable: false)
     // A late retry may find that the question is no longer kept.
     guard let status = try await connection.run(operation) else { throw .refused(.question(.unknown(question))) }
     return status

@@ -3,30 +3,31 @@ import MoaiCRDT
 extension SwarmState {
   /// Applies what is asked about questions. What an answer writes is all or nothing, and leaves the answer as it is.
   mutating func apply(
-    _ command: QuestionCommand, of epoch: Epoch, by author: AgentID, in transaction: inout Transaction,
-    expired: Set<Int>
-  ) throws(QuestionRefusal) -> (QuestionOutcome, [StateChange]) {
+    _ command: QuestionCommand, of epoch: Epoch, by entry: Entry, in transaction: inout Transaction, expired: Set<Int>
+  ) throws -> (QuestionOutcome, [StateChange]) {
+    let author = entry.author
     switch command {
     case .ask(let question, let writes):
       let id = QuestionID(epoch: epoch, revision: revision)
-      try questions.insert(id, .init(question, writes: writes, by: author, at: revision, time))
+      let changes = entry.action.pendingChanges
+      try questions.insert(id, .init(question, writes: writes, changes: changes, by: author, at: revision, time))
       deadlines.set(.settleQuestion(id), at: questions[id]?.deadline)
       return (.asked(id), [])
     case .answer(let id, let answer):
       let record = try openQuestion(id)
-      guard time < record.deadline else { throw .over(id) }
-      guard mayAnswer(record, author) else { throw .notAsked(id, author) }
-      guard record.question.mayBeAnswered(answer) else { throw .noSuchChoice(id) }
-      return (.ended(id), end(id, record, .answered, answer, by: author, in: &transaction, expired: expired))
+      guard time < record.deadline else { throw QuestionRefusal.over(id) }
+      guard mayAnswer(record, author) else { throw QuestionRefusal.notAsked(id, author) }
+      guard record.question.mayBeAnswered(answer) else { throw QuestionRefusal.noSuchChoice(id) }
+      return (.ended(id), try end(id, record, .answered, answer, by: entry, in: &transaction, expired: expired))
     case .withdraw(let id):
       let record = try openQuestion(id)
-      guard record.author == author || author == .operator else { throw .notAsker(id, author) }
-      return (.ended(id), end(id, record, .withdrawn, nil, by: nil, in: &transaction, expired: expired))
+      guard record.author == author || author == .operator else { throw QuestionRefusal.notAsker(id, author) }
+      return (.ended(id), try end(id, record, .withdrawn, nil, by: entry, in: &transaction, expired: expired))
     case .settle(let id):
       let record = try openQuestion(id)
-      guard time >= record.deadline else { throw .notDue(id) }
+      guard time >= record.deadline else { throw QuestionRefusal.notDue(id) }
       let answer = record.question.fallback
-      return (.ended(id), end(id, record, .expired, answer, by: nil, in: &transaction, expired: expired))
+      return (.ended(id), try end(id, record, .expired, answer, by: entry, in: &transaction, expired: expired))
     }
   }
 
@@ -42,23 +43,22 @@ extension SwarmState {
 
   private mutating func end(
     _ id: QuestionID, _ record: QuestionTable.Record, _ state: Question.State, _ answer: String?,
-    by person: AgentID?, in transaction: inout Transaction, expired: Set<Int>
-  ) -> [StateChange] {
-    var (isApplied, reason): (Bool?, VerdictReason?) = (nil, nil)
-    var changes: [StateChange] = []
+    by entry: Entry, in transaction: inout Transaction, expired: Set<Int>
+  ) throws(StateRefusal) -> [StateChange] {
+    var execution = Execution()
     let choice = answer.flatMap { record.question.choices.index(of: $0) }
-    if let choice, record.writes.indices.contains(choice), !record.writes[choice].isEmpty {
+    if let pending = record.change(for: answer) {
+      execution = try carryOut(pending.change, by: entry.action.approvalPlan, in: &transaction, expired: expired)
+    } else if let choice, record.writes.indices.contains(choice), !record.writes[choice].isEmpty {
       let decided = DecidedWrites(author: record.author, writes: record.writes[choice])
-      switch carryOut(decided, in: &transaction, expired: expired) {
-      case .success(let written): (isApplied, changes) = (true, written.changes)
-      case .failure(let refusal): (isApplied, reason) = (false, .refused(refusal))
-      }
+      execution = Execution(carryOut(decided, in: &transaction, expired: expired))
     }
     let end = Question.End(
-      state: state, answer: answer, person: person, time: time, isApplied: isApplied, reason: reason)
+      state: state, answer: answer, person: state == .answered ? entry.author : nil, time: time,
+      isApplied: execution.isApplied, reason: execution.reason)
     questions.end(id, end, at: revision)
     deadlines.set(.settleQuestion(id), at: nil)
-    return changes
+    return execution.changes
   }
 }
 

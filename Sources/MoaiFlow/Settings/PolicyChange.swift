@@ -6,10 +6,24 @@ public struct PolicyChange: Sendable, Hashable {
   public let isChanged: Bool
   /// The rules that the replaced policy had and the new one lacks, such as `the merge rule at "/cost"`.
   public let dropped: [String]
+  /// The first 20 stored documents that do not fit the policy's schema. A write to one must make it fit.
+  public internal(set) var misfits: [SchemaMisfit] = []
+  /// The number of examined documents that do not fit.
+  public internal(set) var misfitCount = 0
+  /// Whether the search for misfits stopped at its limit of 10,000 keys or 32 MiB.
+  public internal(set) var isSearchIncomplete = false
 
   package static let form = JSONRecord<PolicyChange>(
     .field("changed", \.isChanged, .flag), .field("dropped", \.dropped, .list(.string))
   ) { PolicyChange(isChanged: $0, dropped: $1) }
+  .adding(\.misfits) { .some("misfits", $0, SchemaMisfit.form.form) }
+  .adding(\.nonzeroMisfitCount) { .optional("misfit_count", $0, .count) }
+  .adding(\.isSearchIncomplete) { .mark("misfits_incomplete", $0) }
+
+  private var nonzeroMisfitCount: Int? {
+    get { misfitCount == 0 ? nil : misfitCount }
+    set { misfitCount = newValue ?? 0 }
+  }
 }
 
 extension SwarmConnection {
@@ -39,6 +53,17 @@ extension Swarm {
   private static let policyAttempts = 64
 
   package func setPolicy(_ policy: KeyPolicy, refusingDrops: Bool, by author: AgentID, via: AgentID?)
+    async throws(SwarmError) -> PolicyChange
+  {
+    do { _ = try policy.schema.map { schema throws(WireError) in try KeySchema(schema.json) } } catch {
+      throw .invalid(field: "/policy/schema\(error.field)", error.problem)
+    }
+    var change = try await store(policy, refusingDrops: refusingDrops, by: author, via: via)
+    try await findMisfits(of: policy, into: &change)
+    return change
+  }
+
+  private func store(_ policy: KeyPolicy, refusingDrops: Bool, by author: AgentID, via: AgentID?)
     async throws(SwarmError) -> PolicyChange
   {
     for _ in 0..<Swarm.policyAttempts {
@@ -101,28 +126,9 @@ extension KeyPolicy {
       }
     }
     if let old = schema?.json, let new = other.schema?.json {
-      KeyPolicy.addProperties(of: old, absentFrom: new, at: .root, to: &names)
+      names += DroppedProperties(of: old, absentFrom: new).paths.map { "the schema at \(StateValue($0.description))" }
     }
     let rest = names.count - KeyPolicy.droppedLimit
     return rest > 0 ? names.prefix(KeyPolicy.droppedLimit) + ["\(rest) more rules"] : names
-  }
-
-  /// Follows the parts that both schemas have. A definition that was renamed or removed is not compared.
-  private static func addProperties(
-    of old: StateValue, absentFrom new: StateValue, at place: JSONPointer, to names: inout [String],
-    areProperties: Bool = false
-  ) {
-    for (index, pair) in zip(old.arrayValue ?? [], new.arrayValue ?? []).enumerated() {
-      addProperties(of: pair.0, absentFrom: pair.1, at: place.appending(index), to: &names)
-    }
-    for field in old.objectValue?.fields ?? [] {
-      let inner = place.appending(field.name.string)
-      let listsProperties = !areProperties && field.name == "properties"
-      if let kept = new[field.name.string] ?? (listsProperties ? [:] : .none) {
-        addProperties(of: field.value, absentFrom: kept, at: inner, to: &names, areProperties: listsProperties)
-      } else if areProperties {
-        names.append("the schema at \(StateValue(inner.text))")
-      }
-    }
   }
 }

@@ -29,6 +29,11 @@ public struct SwarmSettings: Sendable, Hashable {
   func firstWithSchema(of keys: some Sequence<StateKey>) -> StateKey? {
     hasSchemas ? keys.first { policy(for: $0)?.schema != nil } : nil
   }
+
+  /// The first of some keys whose new values the swarm must examine. See ``WriteRehearsal``.
+  func firstNeedingRehearsal(of keys: some Sequence<StateKey>) -> StateKey? {
+    policies.contains(where: \.needsRehearsal) ? keys.first { policy(for: $0)?.needsRehearsal == true } : nil
+  }
 }
 
 /// What the keys that a pattern matches hold, and who writes them.
@@ -67,6 +72,7 @@ public struct KeyPolicy: Sendable, Hashable {
     self.schema = schema
   }
 
+  var needsRehearsal: Bool { schema != nil || merge.hasKeyedLists }
   var describesDocuments: Bool { !merge.isEmpty || schema != nil }
 
   /// What the coordinator joins was written by those who may, or is refused before.

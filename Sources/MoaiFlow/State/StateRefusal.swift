@@ -84,8 +84,8 @@ extension StateRefusal: FacetRefusal, CustomStringConvertible {
       "\(key): the result would break the key's schema, so nothing was written: \(violations.summary)"
     case .notValidated(let key):
       """
-      \(key): the key has a schema, which cannot be checked for a vote, a question, an offline replica or a copy that \
-      is not a document; write the key directly, or use a document copy
+      \(key): the key has a schema, which cannot be checked for a plain write in a vote or a question, an offline \
+      replica or a copy that is not a document; use a document write or a document copy
       """
     }
   }

@@ -20,6 +20,8 @@ package struct RemoteRequest: Sendable {
   package var body: StateValue?
   /// Fields that the hub's response always has. Without them, a proxy's `200 OK` could pass for a success.
   package var requiredFields: [String] = []
+  /// Set for a POST request that writes nothing, and so needs no idempotency key.
+  package var isRead = false
   /// The idempotency key. The client generates one if this is nil.
   package private(set) var id: CommandID?
 

@@ -37,6 +37,8 @@ public struct Request: Sendable, Hashable {
     indirect case planned(WriteTerms)
     /// Its merge had a conflict, which the entry records instead of the body.
     indirect case conflicted(RecordedConflict)
+    /// It opens a proposal that makes this change on approval.
+    indirect case proposing(PendingChange)
     /// Its settings were derived from those with this fingerprint, and replace only those.
     case replacingSettings(UInt64)
   }
@@ -68,6 +70,7 @@ public struct WriteRequest: Sendable, Hashable {
     indirect case document(DocumentWrite)
     /// A document write that is merged, and ready for the journal.
     indirect case planned(KeyWrite)
+    indirect case check(DocumentCheck)
   }
 
   public let key: StateKey
@@ -77,11 +80,11 @@ public struct WriteRequest: Sendable, Hashable {
   public let type: CRDTType?
   public let strategy: KeyStrategy?
 
-  /// The write's content. A document write appears as an empty list of operations. See ``document``.
+  /// The write's content. A document write or a check appears as an empty list of operations. See ``document``.
   public var content: Content {
     switch change {
     case .plain(let content): content
-    case .document, .planned: .operations([])
+    case .document, .planned, .check: .operations([])
     }
   }
 
@@ -177,6 +180,9 @@ extension WriteRequest {
     case .planned(let write):
       writer.byte(6)
       write.encode(into: &writer)
+    case .check(let check):
+      writer.byte(7)
+      check.fields.json.encode(into: &writer)
     }
   }
 }

@@ -55,10 +55,4 @@ extension StateTable {
     }
     return Request(author: request.author, via: request.via, id: request.id, form: request.form, body: body)
   }
-
-  /// The revision of the key's last change, or 0 if it is absent.
-  private func revision(of key: StateKey) -> Revision {
-    guard let slot = keys.slot(of: key), !keys[slot].record.isDeleted else { return 0 }
-    return keys[slot].revision
-  }
 }

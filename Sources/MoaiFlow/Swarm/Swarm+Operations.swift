@@ -187,20 +187,20 @@ extension Swarm: SwarmConnection {
 
   public nonisolated func perform(_ request: Request) async throws(SwarmError) -> Outcome {
     let id = request.id ?? options.makeCommandID()
-    if !request.hasDocuments {
+    if !request.needsPlanning {
       let outcome = try await drive(RequestOperation(request, id: id)).outcome
       guard outcome.result.needsValidation else { return outcome }
     }
-    return try await performDocuments(of: request, id: id, readsBack: false).outcome
+    return try await performPlanned(of: request, id: id, readsBack: false).outcome
   }
 
   public nonisolated func performAndLook(_ request: Request) async throws(SwarmError) -> Aftermath {
     let id = request.id ?? options.makeCommandID()
-    if !request.hasDocuments {
+    if !request.needsPlanning {
       let aftermath = try await drive(RequestOperation(request, id: id, readsBack: true))
       guard aftermath.outcome.result.needsValidation else { return aftermath }
     }
-    return try await performDocuments(of: request, id: id, readsBack: true)
+    return try await performPlanned(of: request, id: id, readsBack: true)
   }
 
   public func send(
@@ -240,4 +240,9 @@ extension Swarm: SwarmConnection {
     try await drive(
       RewindOperation(request, as: author, via: via, id: id, dryRun: dryRun, else: options.makeCommandID()))
   }
+}
+
+extension Request {
+  /// Whether the request may need work off the actor before it becomes an entry.
+  fileprivate var needsPlanning: Bool { if case .consensus = body { true } else { needsSnapshots } }
 }

@@ -198,7 +198,12 @@ extension Swarm {
   /// full queue rejects are retried by a later call.
   package func settleDue(now: Int64) async throws(SwarmError) {
     // Subtract the clock lead. An early entry would be refused and then repeated a second later.
-    for case .failure(let error) in await submit(step { $0.settlements(at: now - $0.lead) }) { throw error }
+    let due = step { $0.settlements(at: now - $0.lead) }
+    let approvals = due.filter { machine.core.approval(by: $0.command, of: $0.author) != nil }
+    let approvalIDs = Set(approvals.map(\.id))
+    for case .failure(let error) in await submit(due.filter { !approvalIDs.contains($0.id) }) { throw error }
+    for entry in approvals { _ = try await approve(entry) }
+    if !machine.options.votingRules.isEmpty { try await approveByRules() }
   }
 
   /// Extends leases by this process's downtime, when agents could not renew them, unless another hub served the swarm.

@@ -37,6 +37,12 @@ package struct WriteRights: Sendable {
 extension Entry {
   /// The keys that the entry changes, or that it lets a later decision or a replica change.
   var affectedKeys: [StateKey] {
+    // An approved change has its author's rights, which were checked when it was submitted, or those of the person.
+    if let plan = action.approvalPlan { return plan.author == author ? plan.writes.stateKeys : [] }
+    return keysOfCommand + action.pendingChanges.flatMap { $0?.keys ?? [] }
+  }
+
+  private var keysOfCommand: [StateKey] {
     switch command {
     case .consensus(.propose(let specification, let writes, _), _):
       writes.stateKeys + (specification.subject.map { [$0.key] } ?? [])

@@ -141,7 +141,7 @@ extension SwarmState {
   /// How a vote stands for which a task is to wait.
   private func standing(of vote: ProposalID) throws(ConsensusRefusal) -> TaskRecord.Approval {
     guard let record = proposals[vote] else { throw .unknown(vote) }
-    return TaskRecord.Approval(record.end?.verdict.decision)
+    return TaskRecord.Approval(record.decisionForTasks)
   }
 
   private mutating func take(

@@ -30,7 +30,7 @@ public struct TaskOutlook: Sendable, Hashable {
     case vote
     /// Its time has not come.
     case time
-    /// The proposal for which it waited was not approved.
+    /// The proposal for which it waited was not approved, or its change was not applied.
     case rejected
     /// What it depends on died or was cancelled: somebody has to requeue that.
     case dependency
@@ -107,7 +107,7 @@ extension TaskOutlook.Reason {
     case .own: "\(wait) for what you hold"
     case .vote: "\(wait) for a vote"
     case .time: "\(wait) for a later time"
-    case .rejected: "\(are) blocked by a proposal that was not approved"
+    case .rejected: "\(are) blocked by a proposal that was not approved, or not applied"
     case .dependency: "\(are) blocked by a dead or cancelled task"
     }
   }

@@ -26,7 +26,8 @@ extension TaskSummary {
     let reason: String? =
       switch record.state {
       case .dead: record.failures.last?.reason.string
-      case .blocked where record.approval == .refused: "the proposal that it needs was not approved"
+      case .blocked where record.approval == .refused:
+        "the proposal that it needs was not approved, or its change was not applied"
       case .blocked where record.lostDependencies > 0: "it depends on a cancelled task that is no longer kept"
       default: nil
       }

@@ -7,7 +7,9 @@ extension Entry {
     .list("writes", KeyWrite.answered), .record("rewind", RewindCommand.answered),
     .record("settings", SwarmSettings.answered), .object("replica"), .object("agent"), .object("task"),
     .object("message"), .object("consensus"), .object("reservation"), .object("question"), .object("journal"),
-    .object("copies"), .text("copy_id"), .number("settles"), .record("outcome", Outcome.answered).required,
+    .object("copies"), .text("copy_id"), .number("settles"), .list("checks", KeyRevision.form.answered),
+    .list("changes", of: JSONSchema.anything), .list("approved_writes", KeyWrite.answered),
+    .record("outcome", Outcome.answered).required,
   ]
 
   /// One line of a log: `{revision, appended_at, agent_id, via?, command_id, writes, rewind, settings, replica, agent,
@@ -25,9 +27,15 @@ extension Entry {
     switch action {
     case .copies(let command, _): fields.add("copies", command.json)
     // Released programs read these as their released commands.
-    case .command, .write, .conflict, .settingsChange, .notificationClaim, .agentSweep:
+    case .command, .write, .conflict, .settingsChange, .failedCheck, .submission, .approval, .notificationClaim,
+      .agentSweep:
       fields.add(command.facet.name, command.facet.json)
     }
+    if case .write(_, let terms) = action, !terms.checks.isEmpty {
+      fields.add("checks", .array(terms.checks.map(KeyRevision.form.json)))
+    }
+    if case .submission(_, let changes) = action { fields.add("changes", .array(changes.map { $0?.json ?? [] })) }
+    fields.add("approved_writes", action.approvalPlan.map { .array($0.writes.map(\.json)) })
     fields.add("copy_id", action.copyEdit.map { StateValue($0.copy.description) })
     fields.add("settles", action.settles.map { .int($0) })
     fields.add("outcome", outcome.json)
@@ -40,7 +48,8 @@ extension Entry {
   var summary: String {
     switch action {
     case .write(.replica(.delta(let delta)), _): delta.writes.map(\.summary).joined(separator: "; ")
-    case .command, .write, .conflict, .settingsChange: command.summary
+    case .command, .write, .conflict, .settingsChange, .submission, .approval: command.summary
+    case .failedCheck(let key, _): "check \(key)"
     case .copies(let command, _): command.summary
     case .notificationClaim: "claim a notification"
     case .agentSweep: "forget departed agents"

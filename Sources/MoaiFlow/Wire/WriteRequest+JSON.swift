@@ -34,8 +34,12 @@ extension WriteRequest {
       strategy: try fields.choice("strategy", of: KeyStrategy.self))
   }
 
-  /// One write of a batch: `{state_key, ops or value or share or delete: true or merge or edits, …}`.
+  /// One write of a batch: `{state_key, ops or value or share or delete: true or merge or edits, …}`, or a check.
   package init(json: StateValue, at place: JSONPointer) throws(WireError) {
+    if json["check"] != nil {
+      try self.init(check: json, at: place)
+      return
+    }
     let all = try WireObject(
       json, at: place,
       allowing: WriteRequest.valueFields.union(WriteRequest.operationFields).union(DocumentWrite.fieldNames).union([
@@ -63,12 +67,19 @@ extension WriteRequest {
     }
   }
 
+  /// A check: `{state_key, path?, check}`.
+  package init(check json: StateValue, at place: JSONPointer) throws(WireError) {
+    let fields = try WireObject(json, at: place, allowing: ["state_key", "path", "check"])
+    self.init(try fields.key(), change: .check(try DocumentCheck(fields: fields)))
+  }
+
   /// One write of a batch, as ``init(json:at:)`` reads it.
   package var json: StateValue {
     var fields = WireFields()
     fields.add("state_key", .string(key.name))
     switch change {
     case .document(let write): fields.add(write.fields)
+    case .check(let check): fields.add(check.fields)
     case .planned(let write): return write.json
     case .plain(.operations(let operations)): fields.add("ops", .array(operations.map(\.json)))
     case .plain(.value(let value, let replacing)):

@@ -25,7 +25,11 @@ package struct SimulationRun: Sendable {
       return try SeededExecutor.run(seed: plan.seed, order: plan.seed % 6 < 3 ? .random : order) {
         let world = SimulatedWorld(seed: plan.seed, hubs: plan.hubs, isTracing: isTracing)
         let run = SimulationRun(plan: plan, world: world, isTracing: isTracing)
-        return plan.isAboutCopies ? await run.runCopies() : await run.run()
+        switch plan.subject {
+        case .swarm: return await run.run()
+        case .copies: return await run.runCopies()
+        case .transactions: return await run.runTransactions()
+        }
       }
     } catch {
       let violation = SimulationViolation(rule: "simulation", text: "\(error)")
@@ -36,7 +40,7 @@ package struct SimulationRun: Sendable {
   /// Starts each step at its time.
   private func play(_ perform: @escaping @Sendable (SimulationPlan.Step) async -> Void) async {
     let clock = SimulatedClock()
-    let start = plan.isAboutCopies ? clock.milliseconds : 0
+    let start = plan.subject == .swarm ? 0 : clock.milliseconds
     for step in plan.steps {
       let wait = start + Int64(step.time) - clock.milliseconds
       if wait > 0 { await clock.pass(Int(wait)) }
@@ -57,6 +61,17 @@ package struct SimulationRun: Sendable {
       violations.append(SimulationViolation(rule: "§10.1", text: "what is stored cannot be read: \(error)"))
     }
     return report(violations + judge.violations, judge.statistics, chain: judge.chain)
+  }
+
+  private func runTransactions() async -> Report {
+    let bank = BankWorld(world, seed: plan.seed)
+    await bank.begin()
+    await play(bank.perform)
+    await bank.finish()
+    var statistics = RunStatistics()
+    statistics.entries = Int(world.disk.head)
+    if isTracing { print(world.disk.history) }
+    return report(world.log.all.violations, statistics, chain: UInt64(world.disk.head))
   }
 
   private func run() async -> Report {

@@ -134,6 +134,9 @@ public struct MergeRules: Sendable, Hashable {
     }
   }
 
+  /// Whether a rule names the field that identifies the items of a list.
+  package var hasKeyedLists: Bool { entries.contains { if case .key = $0.rule { true } else { false } } }
+
   package var hasSum: Bool { entries.contains { $0.rule == .sum } }
 
   /// Whether the part at this path can have the rule `sum`. A nil segment is any item of a list.

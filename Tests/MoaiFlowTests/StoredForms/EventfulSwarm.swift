@@ -37,6 +37,12 @@ struct EventfulSwarm {
     try sessionRules()
   }
 
+  /// A swarm without entries, for the initializers in other files.
+  init(harness: CoreHarness) {
+    self.harness = harness
+    writesReleasedVersions = false
+  }
+
   /// A second, small swarm with task numbers, notes, vote options and failure reports.
   init(numberingTasks: Void) throws {
     writesReleasedVersions = false

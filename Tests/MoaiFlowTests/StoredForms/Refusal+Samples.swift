@@ -49,6 +49,7 @@ extension Refusal {
       .document(.conflict(RefusedMerge(id: 9, conflicts: [conflict], conflictCount: 3))),
       .copy(.unknown(ReplicaID(7))), .copy(.notYours(ReplicaID(7))), .copy(.notNext(ReplicaID(7))),
       .copy(.staleBase(ReplicaID(7))), .copy(.invalidEdit(key, "too deep")), .copy(.forgotten),
+      .document(.checkFailed(key, try DocumentPath(checking: "/a"))),
     ]
   }
 }

@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// Why a document write, a read of a path or a settlement did nothing.
+/// Why a document write, a transaction, a read of a path or a settlement did nothing.
 @nonexhaustive
 public enum DocumentRefusal: Error, Sendable, Hashable {
   /// The write cannot be merged with the stored value.
@@ -11,6 +11,8 @@ public enum DocumentRefusal: Error, Sendable, Hashable {
   case hasSiblings(StateKey)
   /// The key is absent, or has nothing at the path.
   case unknownPath(StateKey, DocumentPath)
+  /// A part that the change's author had read has another value now.
+  case checkFailed(StateKey, DocumentPath)
 }
 
 /// The conflicts that refused a document write.
@@ -37,6 +39,7 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
   static let tag: UInt8 = 22
   static let codes: [String: RefusalStatus] = [
     "merge_conflict": .conflict, "unknown_conflict": .notFound, "has_siblings": .conflict, "unknown_path": .notFound,
+    "check_failed": .conditionFailed,
   ]
 
   var refusal: Refusal { .document(self) }
@@ -51,6 +54,9 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
     case .hasSiblings(let key):
       "\(key): the key has concurrent values (siblings); read it, and set the value that you want with that base"
     case .unknownPath(let key, let path): path.isRoot ? "there is no key \(key)" : "\(key): there is nothing at \(path)"
+    case .checkFailed(let key, let path) where path.isRoot:
+      "\(key) has changed since it was read, so nothing was written; if it changes often, check only a path in it"
+    case .checkFailed(let key, let path): "\(key): \(path) has changed since it was read, so nothing was written"
     }
   }
 
@@ -60,6 +66,7 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
     case .unknownConflict: "unknown_conflict"
     case .hasSiblings: "has_siblings"
     case .unknownPath: "unknown_path"
+    case .checkFailed: "check_failed"
     }
   }
 
@@ -71,7 +78,7 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
       return members
     case .unknownConflict(let id): return WireFields(["conflict_id": .int(id)])
     case .hasSiblings(let key): return WireFields(["state_key": .string(key.name)])
-    case .unknownPath(let key, let path):
+    case .unknownPath(let key, let path), .checkFailed(let key, let path):
       return WireFields(["state_key": .string(key.name), "path": StateValue(path.description)])
     }
   }
@@ -83,6 +90,8 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
     case "has_siblings": self = .hasSiblings(try fields.key())
     case "unknown_path":
       self = .unknownPath(try fields.key(), try JSONForm.path.read(try fields.required("path"), fields.place))
+    case "check_failed":
+      self = .checkFailed(try fields.key(), try JSONForm.path.read(try fields.required("path"), fields.place))
     default: return nil
     }
   }
@@ -104,6 +113,10 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
       writer.byte(4)
       writer.string(key.name.string)
       writer.path(path)
+    case .checkFailed(let key, let path):
+      writer.byte(5)
+      writer.string(key.name.string)
+      writer.path(path)
     }
   }
 
@@ -116,6 +129,7 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
     case 2: self = .unknownConflict(try reader.revision("refusal.conflict_id"))
     case 3: self = .hasSiblings(try reader.key("refusal.key"))
     case 4: self = .unknownPath(try reader.key("refusal.key"), try reader.path("refusal.path"))
+    case 5: self = .checkFailed(try reader.key("refusal.key"), try reader.path("refusal.path"))
     case let tag: throw reader.failure(.malformed("\(tag) is not a refusal"), "refusal.document")
     }
   }

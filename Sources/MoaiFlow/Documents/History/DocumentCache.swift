@@ -52,14 +52,9 @@ final class DocumentCache: Sendable {
 
   /// Notes what an entry of this process wrote.
   func note(_ plan: DocumentPlanner.Plan, by author: AgentID, _ outcome: Outcome) {
-    let writes: [WriteRequest]
-    switch (plan.body, outcome.result) {
-    case _ where outcome.isRepeat: return
-    case (.write(let planned), .state), (.task(_, let planned), .state): writes = planned
     // A completion's result can be that of an earlier entry.
-    default: return
-    }
-    for write in writes {
+    guard !outcome.isRepeat, case .state = outcome.result else { return }
+    for write in plan.writes {
       guard case .planned(let planned) = write.change else { continue }
       note(DocumentLink([planned], by: author, at: outcome.revision), of: write.key)
       guard let sent = plan.sent[write.key] else { continue }

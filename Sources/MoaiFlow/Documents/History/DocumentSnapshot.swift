@@ -18,6 +18,7 @@ struct DocumentSnapshot: Sendable {
   let unchangedWrites: UnchangedWrites.Record
 
   var size: Int { record?.viewSize ?? 0 }
+  var holdsCounterOrSet: Bool { type == .counter || type == .set }
 }
 
 extension SwarmMachine {

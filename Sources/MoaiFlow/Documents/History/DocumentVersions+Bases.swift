@@ -21,10 +21,7 @@ extension DocumentVersions {
       resolved.sight.value = value
       return resolved
     case .token(let token):
-      let value = token.isSent ? try await sentValue(at: token.revision) : try await value(at: token.revision)
-      guard let value, DocumentBase.Token.hash(of: value, in: snapshot.key) == token.hash else {
-        throw DocumentVersions.staleBase("it is mistyped, or is from another key or from before a restore")
-      }
+      let value = try await value(of: token)
       resolved.sight = DocumentSight(value: value, scope: token.isAmbiguous ? nil : token.scope)
       resolved.token = token
       if token.isAmbiguous { resolved.ambiguity = try await ambiguity(of: value, at: token.revision, for: author) }
@@ -44,6 +41,23 @@ extension DocumentVersions {
       resolved.sight.isRecreated = record.header.createdAt > token.revision
     }
     return resolved
+  }
+
+  /// The value that a base names. Nil if the key was absent.
+  func value(of base: DocumentBase) async throws(SwarmError) -> StateValue? {
+    switch base.kind {
+    case .value(let value): return value
+    case .token(let token): return try await value(of: token)
+    case .reference(let reference): return try await value(at: reference.number)
+    }
+  }
+
+  private func value(of token: DocumentBase.Token) async throws(SwarmError) -> StateValue {
+    let value = token.isSent ? try await sentValue(at: token.revision) : try await value(at: token.revision)
+    guard let value, DocumentBase.Token.hash(of: value, in: snapshot.key) == token.hash else {
+      throw DocumentVersions.staleBase("it is mistyped, or is from another key or from before a restore")
+    }
+    return value
   }
 
   /// The value that an author's latest document write sent. Nil if it has made none since the base.

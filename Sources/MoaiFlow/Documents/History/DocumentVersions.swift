@@ -42,7 +42,8 @@ extension DocumentLink {
     case .command(.state(.rewind)) where entry.stateKeys.contains(key):
       self.init(revision: revision, author: entry.author, change: .rewind, previous: 0)
     case .command, .write: self.init(entry.writes.filter { $0.key == key }, by: entry.author, at: revision)
-    case .conflict, .copies, .settingsChange, .notificationClaim, .agentSweep:
+    case .approval(_, let plan): self.init(plan.writes.filter { $0.key == key }, by: plan.author, at: revision)
+    case .conflict, .copies, .settingsChange, .failedCheck, .submission, .notificationClaim, .agentSweep:
       self.init([], by: entry.author, at: revision)
     }
   }

@@ -11,6 +11,8 @@ struct CompiledSchema: Sendable {
     /// `enum` or `const`. The set holds each value's ``StateValue/withIntegers``.
     case values(keyword: String, [StateValue], Set<StateValue>)
     case bound(Bound, StateValue)
+    /// One bound of `x-decimal-bounds`. It applies to numbers, and to strings that hold one.
+    case decimalBound(Bound, DecimalText)
     case multipleOf(StateValue)
     case size(Size, Int64)
     case pattern(TextPattern)
@@ -56,7 +58,7 @@ struct CompiledSchema: Sendable {
     }
   }
 
-  enum Bound: String, Sendable {
+  enum Bound: String, Sendable, CaseIterable {
     case minimum, maximum, exclusiveMinimum, exclusiveMaximum
 
     /// - Parameter order: negative, zero or positive, as the number is below, at or above the bound.
@@ -97,6 +99,8 @@ struct CompiledSchema: Sendable {
   }
 
   var nodes: [[Assertion]] = []
+
+  var hasDecimalBounds: Bool { nodes.joined().contains { if case .decimalBound = $0 { true } else { false } } }
 }
 
 extension CompiledSchema.Assertion {

@@ -37,13 +37,17 @@ public struct KeySchema: Sendable, Hashable {
   /// - Parameters:
   ///   - valid: another value that meets the schema. The parts that both have are not checked again.
   ///   - bytes: the value's size, if the caller knows it. Measuring it can cost more than the check.
-  func violations(of value: StateValue, besideValid valid: StateValue?, bytes: Int? = nil) -> [SchemaViolation] {
+  ///   - replaced: returns the stored value. See ``DecimalExcesses``.
+  func violations(
+    of value: StateValue, besideValid valid: StateValue?, bytes: Int? = nil,
+    replacing replaced: () -> StateValue? = { .none }
+  ) -> [SchemaViolation] {
     do {
       let schema = try SchemaCompiler.compile(json, at: .root)
       // Each further MiB of the value adds a whole budget.
       let units = ValidationBudget.limit * (1 + (bytes ?? value.encodedSize) >> 20)
       return SchemaValidator.violations(
-        of: value, besideValid: valid, against: schema, within: ValidationBudget(units))
+        of: value, besideValid: valid, against: schema, within: ValidationBudget(units), replacing: replaced)
     } catch {
       return [SchemaViolation(path: .root, rule: "schema", "cannot be checked until the schema is replaced: \(error)")]
     }

@@ -5,7 +5,7 @@ struct SchemaCompiler {
   private typealias Node = CompiledSchema.Node
   private typealias Assertion = CompiledSchema.Assertion
 
-  /// Keywords that assert nothing. So do all that begin with `x-`.
+  /// Keywords that assert nothing. So do all that begin with `x-`, except `x-decimal-bounds`.
   private static let annotations: Set<UTF8String> = [
     "title", "description", "default", "examples", "example", "deprecated", "readOnly", "writeOnly", "$comment",
     "contentEncoding", "contentMediaType", "contentSchema", "discriminator", "id",
@@ -67,6 +67,7 @@ struct SchemaCompiler {
       // A wrong type explains more than any other violation.
       assertions.insert(assertion, at: field.name == "type" ? 0 : assertions.count)
     }
+    assertions += try decimalBounds(of: object, at: path)
     return assertions + [try fields(of: object, at: path), try items(of: object, at: path)].compactMap(\.self)
   }
 
@@ -125,6 +126,19 @@ struct SchemaCompiler {
       throw error(at: path, #"this keyword is not supported; remove it, or start its name with "x-" if it is a note"#)
     }
     return nil
+  }
+
+  private func decimalBounds(of object: StateObject, at parent: DocumentPath) throws(WireError) -> [Assertion] {
+    guard let value = object[DecimalText.keyword] else { return [] }
+    let bounds = CompiledSchema.Bound.allCases.compactMap { bound in
+      value[bound.rawValue].flatMap(DecimalText.init).map { Assertion.decimalBound(bound, $0) }
+    }
+    guard bounds.count == value.objectValue?.count else {
+      throw error(
+        at: parent.appending(UTF8String(DecimalText.keyword)),
+        #"must be an object with bounds, such as {"minimum": "0", "exclusiveMaximum": "99.5"}"#)
+    }
+    return bounds
   }
 
   private mutating func fields(of object: StateObject, at path: DocumentPath) throws(WireError) -> Assertion? {

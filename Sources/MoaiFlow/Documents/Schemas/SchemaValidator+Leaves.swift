@@ -16,6 +16,16 @@ extension SchemaValidator {
     case (.bound(let bound, let limit), _):
       return value.numericOrder(to: limit).map(bound.allows) ?? true
         || fail(bound.rawValue, "must be \(bound.phrase) \(limit), but is \(value)")
+    case (.decimalBound(let bound, let limit), .int), (.decimalBound(let bound, let limit), .double),
+      (.decimalBound(let bound, let limit), .string):
+      try budget.spend(20 + (value.text?.count ?? 0) + limit.text.utf8.count)
+      if let number = DecimalText(value),
+        bound.allows(number.order(to: limit)) || excesses.allow(number, beyond: bound, at: path)
+      {
+        return true
+      }
+      return fail(
+        DecimalText.keyword, "must be \(bound.phrase) \(limit.text.shortened(to: 60)), but is \(value.excerpt)")
     case (.multipleOf(let divisor), .int), (.multipleOf(let divisor), .double):
       return value.isMultiple(of: divisor) || fail("multipleOf", "must be a multiple of \(divisor), but is \(value)")
     case (.size(let size, let limit), _):

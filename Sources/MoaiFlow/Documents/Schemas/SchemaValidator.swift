@@ -35,6 +35,7 @@ struct SchemaValidator {
   /// Nil while the validator only decides.
   var found: [SchemaViolation]?
   private(set) var path: [UTF8String] = []
+  var excesses = DecimalExcesses()
   private var nesting = 0
 
   private init(schema: CompiledSchema, budget: ValidationBudget) {
@@ -44,16 +45,25 @@ struct SchemaValidator {
 
   /// - Parameters:
   ///   - valid: a value that meets the schema.
-  ///   - budget: for each of the two passes.
+  ///   - budget: for each pass.
+  ///   - replaced: returns the stored value, whose excesses of decimal bounds the new value may keep.
   static func violations(
     of value: StateValue, besideValid valid: StateValue? = .none, against schema: CompiledSchema,
-    within budget: ValidationBudget
+    within budget: ValidationBudget, replacing replaced: () -> StateValue? = { .none }
   ) -> [SchemaViolation] {
     var validator = SchemaValidator(schema: schema, budget: budget)
     if (try? validator.check(value, by: 0, valid: valid)) == true { return [] }
     var explainer = SchemaValidator(schema: schema, budget: budget)
+    if schema.hasDecimalBounds, let stored = replaced() {
+      var collector = explainer
+      collector.excesses.isCollecting = true
+      _ = try? collector.check(stored, by: 0)
+      explainer.excesses = collector.excesses
+      explainer.excesses.isCollecting = false
+    }
     explainer.found = []
-    _ = try? explainer.check(value, by: 0, valid: valid)
+    let isValid = try? explainer.check(value, by: 0, valid: valid)
+    if isValid == true, !explainer.excesses.isEmpty { return [] }
     if let found = explainer.found, !found.isEmpty { return Array(found.prefix(SchemaViolation.limit)) }
     return [
       SchemaViolation(

@@ -8,6 +8,10 @@ struct DocumentJob: Sendable {
     case settlement(Settling)
     /// The only write is the edit of a copy.
     case copyEdit(CopyRun)
+    /// A proposal or a question is about to store the writes. They are in this field of its request.
+    case submission(field: String)
+    /// The writes have waited for an approval. They come with what their author had seen.
+    case approval([StateKey: DocumentSight])
   }
 
   struct Settling: Sendable {
@@ -29,15 +33,33 @@ struct DocumentJob: Sendable {
     let supersedes: Revision?
   }
 
+  /// The writes and checks, in the order of the request.
+  let requests: [WriteRequest]
   let writes: [WriteRequest]
   /// The completion or leased write that carries the writes, if any.
   let command: TaskCommand?
   var origin: Origin
+  /// By key, the paths of the checks.
+  let checkedPaths: [StateKey: [DocumentPath]]
+  /// The position of each write in ``requests``.
+  private let positions: [Int]
+
+  init(writes requests: [WriteRequest], command: TaskCommand?, origin: Origin) {
+    self.requests = requests
+    self.command = command
+    self.origin = origin
+    positions = requests.indices.filter { requests[$0].check == nil }
+    writes = positions.map { requests[$0] }
+    checkedPaths = requests.reduce(into: [:]) { paths, request in
+      if let check = request.check { paths[request.key, default: []].append(check.path) }
+    }
+  }
 
   /// What the author had seen of a key, if the job has that in place of a base.
   func sight(of key: StateKey) -> DocumentSight? {
     switch origin {
-    case .request: nil
+    case .request, .submission: nil
+    case .approval(let sights): sights[key]
     case .settlement(let settling): settling.sights[key]
     case .copyEdit(let run): run.sight
     }
@@ -50,7 +72,7 @@ struct DocumentJob: Sendable {
   /// The terms that the origin gives the job's entry.
   var terms: WriteTerms {
     switch origin {
-    case .request: WriteTerms()
+    case .request, .submission, .approval: WriteTerms()
     case .settlement(let settling): WriteTerms(settles: settling.id)
     case .copyEdit(let run): WriteTerms(copyEdit: run.stamp)
     }
@@ -63,14 +85,16 @@ struct DocumentJob: Sendable {
   var recordsConflicts: Bool {
     switch origin {
     case .request, .settlement: true
+    case .submission, .approval: false
     case .copyEdit(let run): run.stamp.count == 1 || run.sight.run != nil
     }
   }
 
-  /// The keys whose writers take turns, in the order in which they wait: the documents, or all keys if there are none.
+  /// The keys whose writers take turns, in the order in which they wait: the documents and the checked keys, or all
+  /// keys if there are none.
   var keys: [StateKey] {
-    let documents = writes.filter { $0.document != nil }
-    return Set((documents.isEmpty ? writes : documents).map(\.key)).sorted()
+    let planned = requests.filter { $0.document != nil || $0.check != nil }
+    return Set((planned.isEmpty ? writes : planned).map(\.key)).sorted()
   }
   var lease: LeaseToken? { command?.token }
 
@@ -78,13 +102,27 @@ struct DocumentJob: Sendable {
 
   /// Where a write is in the request, for errors.
   func field(of index: Int) -> String {
-    if case .complete = command { "/writes/\(index)" } else { writes.count == 1 ? "" : "/writes/\(index)" }
+    if case .complete = command { return "\(listField)/\(positions[index])" }
+    return requests.count == 1 && listField == "/writes" ? "" : "\(listField)/\(positions[index])"
+  }
+
+  private var listField: String { if case .submission(let field) = origin { field } else { "/writes" } }
+
+  /// Whether the write is a whole value without a base, for a key that is checked as a whole.
+  func replacesCheckedValue(_ write: WriteRequest) -> Bool {
+    guard case .value? = write.document?.content, write.document?.base == nil else { return false }
+    return checkedPaths[write.key]?.contains(.root) == true
   }
 
   /// - Parameter valueBytes: the size limit of each value in the writes.
   func check(valueBytes: Int) throws(SwarmError) {
-    guard writes.count <= StatePlanner.keyLimit else {
-      throw .invalid(field: "/writes", "one request can have at most \(StatePlanner.keyLimit) writes; split it")
+    guard requests.count <= StatePlanner.keyLimit else {
+      let items = checkedPaths.isEmpty ? "writes" : "writes and checks"
+      throw .invalid(field: listField, "one request can have at most \(StatePlanner.keyLimit) \(items); split it")
+    }
+    let isCompletion = if case .complete? = command { true } else { false }
+    guard !writes.isEmpty || checkedPaths.isEmpty || isCompletion else {
+      throw .invalid(field: listField, "must have at least one write beside the checks")
     }
     let counts = Dictionary(writes.map { ($0.key, 1) }, uniquingKeysWith: +)
     for (index, write) in writes.enumerated() {
@@ -104,6 +142,8 @@ struct DocumentJob: Sendable {
   /// A single edit with a wrong path or text has nothing that a settlement could save.
   func isWorthKeeping(after conflicts: [MergeConflict]) -> Bool {
     guard writes.allSatisfy({ $0.document?.isKept ?? true }) else { return false }
+    // A settlement would apply the writes without their checks.
+    guard checkedPaths.isEmpty else { return false }
     // Settling it could count a sum twice.
     guard !conflicts.contains(where: { $0.reason == .reusedBase }) else { return false }
     guard writes.count == 1, case .edits(let edits)? = writes[0].document?.content else { return true }
@@ -127,5 +167,5 @@ extension Request {
     }
   }
 
-  var hasDocuments: Bool { immediateWrites.contains { $0.document != nil } }
+  var needsSnapshots: Bool { immediateWrites.needsSnapshots }
 }

@@ -7,21 +7,27 @@ import MoaiCRDT
 struct DocumentPlanner: Sendable {
   let author: AgentID
   let job: DocumentJob
-  /// By key, for each document write of the job.
+  /// By key, for each document write and each check of the job.
   let versions: [StateKey: DocumentVersions]
   /// Whether an entry can have so many bytes.
   let fits: @Sendable (Int) -> Bool
 
   struct Plan: Sendable {
-    let body: Request.Body
+    /// With patches in place of the document writes.
+    let writes: [WriteRequest]
     let stage: Request.Stage
+    /// What the author had seen of each document.
+    var sights: [StateKey: DocumentSight] = [:]
+    /// The job's checks, in the form that needs no history.
+    var checks: [WriteRequest] = []
     /// The values that the author sent, where they differ from the merged ones.
     var sent: [StateKey: StateValue] = [:]
-    /// Whether a key of the request has a schema.
-    var hasSchema = false
+    /// Whether a written key has a schema or a list with unique keys.
+    var needsRehearsal = false
   }
 
   func plan() async throws(SwarmError) -> Plan {
+    let checks = try await verifiedChecks()
     var writes = job.writes
     var sights: [StateKey: DocumentSight] = [:]
     var sent: [StateKey: StateValue] = [:]
@@ -30,6 +36,11 @@ struct DocumentPlanner: Sendable {
     for (index, write) in job.writes.enumerated() {
       guard let document = write.document, let versions = versions[write.key] else { continue }
       let field = job.field(of: index)
+      if case .value(let value) = document.content, versions.snapshot.holdsCounterOrSet {
+        // The snapshot would have been refused, unless a check guards the whole value.
+        writes[index].change = .plain(.value(value, replacing: true))
+        continue
+      }
       let placement = try await placement(ofRunIn: versions)
       if case .success(let patch)? = placement, let type = versions.snapshot.type {
         let planned = KeyWrite(key: write.key, PatchWrite(type: type, patch: patch), at: versions.snapshot.revision)
@@ -82,6 +93,8 @@ struct DocumentPlanner: Sendable {
       patch.report.droppedCount = evaluation.dropped.count
       patch.report.combined = evaluation.combined.prefix(DocumentResult.conflictLimit).map(\.shortened)
       patch.report.combinedCount = evaluation.combined.count
+      // The author has seen only the checked parts, so the result is no base for a whole value.
+      if document.base == nil, job.checkedPaths[write.key]?.contains(.root) == false { patch.sent = nil }
       if patch.sent?.recipe != nil { sent[write.key] = evaluation.sent }
       writes[index].change = .planned(KeyWrite(key: write.key, patch, at: versions.snapshot.revision))
     }
@@ -93,10 +106,37 @@ struct DocumentPlanner: Sendable {
       return try await DocumentPlanner(author: author, job: undecided, versions: versions, fits: fits).plan()
     }
     if conflictCount > 0, !job.recordsConflicts {
-      throw .refused(.document(.conflict(RefusedMerge(id: nil, conflicts: [], conflictCount: conflictCount))))
+      let summary = conflicts.prefix(DocumentResult.conflictLimit).map(\.shortened)
+      throw .refused(.document(.conflict(RefusedMerge(id: nil, conflicts: summary, conflictCount: conflictCount))))
     }
     guard conflictCount == 0 else { return await refusal(conflicts, count: conflictCount, sights) }
-    return Plan(body: job.body(with: writes), stage: .planned(job.terms), sent: sent)
+    var terms = job.terms
+    // A patch already has its key's revision as its condition.
+    let patched = Set(writes.lazy.filter { if case .planned = $0.change { true } else { false } }.map(\.key))
+    terms.checks = job.checkedPaths.keys.filter { !patched.contains($0) }.sorted().map {
+      KeyRevision(key: $0, revision: versions[$0]?.snapshot.revision ?? 0)
+    }
+    return Plan(writes: writes, stage: .planned(terms), sights: sights, checks: checks, sent: sent)
+  }
+
+  private func verifiedChecks() async throws(SwarmError) -> [WriteRequest] {
+    var verified: [WriteRequest] = []
+    for request in job.requests {
+      guard let check = request.check, let versions = versions[request.key] else { continue }
+      verified.append(WriteRequest(request.key, change: .check(try await versions.verify(check))))
+    }
+    return verified
+  }
+
+  /// Whether the job's checks cover everything that the write can replace. Its author has then seen those parts.
+  private func isCoveredByChecks(_ write: DocumentWrite, of key: StateKey, stored: StateValue?) -> Bool {
+    guard let checked = job.checkedPaths[key]?.map({ CheckedPart($0, in: stored).path }) else { return false }
+    guard case .edits(let edits) = write.content else { return checked.contains(.root) }
+    let covered = Set(checked)
+    return edits.filter(\.needsBase).allSatisfy { edit in
+      let path = DocumentPath(edit.path) ?? .root
+      return (0...path.segments.count).contains { covered.contains(path.prefix($0)) }
+    }
   }
 
   /// Nil unless the job is a copy's edit.
@@ -111,6 +151,9 @@ struct DocumentPlanner: Sendable {
     -> ResolvedBase
   {
     if let sight = job.sight(of: versions.snapshot.key) { return ResolvedBase(sight: sight, token: nil) }
+    if write.base == nil, isCoveredByChecks(write, of: versions.snapshot.key, stored: stored) {
+      return ResolvedBase(sight: DocumentSight(value: stored), token: nil)
+    }
     return try await versions.resolve(write.base, of: author, current: stored)
   }
 
@@ -176,6 +219,6 @@ struct DocumentPlanner: Sendable {
     }
     // A settlement that is refused and not kept must leave the first write in place.
     if refusal.kept != nil { refusal.replaces = job.supersedes }
-    return Plan(body: .write(checks.map { WriteRequest($0.key, change: .planned($0)) }), stage: .conflicted(refusal))
+    return Plan(writes: checks.map { WriteRequest($0.key, change: .planned($0)) }, stage: .conflicted(refusal))
   }
 }

@@ -320,7 +320,7 @@ extension DocumentEdit {
     }
   }
 
-  fileprivate var needsBase: Bool {
+  var needsBase: Bool {
     switch self {
     case .set(_, _, let old), .remove(_, let old): old == nil
     case .section(_, let edit, _): edit.isDestructive && edit.old == nil

@@ -8,47 +8,58 @@ extension Swarm {
   static let mergeAttempts = 64
 
   @inline(never)  // Keeps the caller's async frame small.
-  nonisolated func performDocuments(of request: Request, id: CommandID, readsBack: Bool) async throws(SwarmError)
+  nonisolated func performPlanned(of request: Request, id: CommandID, readsBack: Bool) async throws(SwarmError)
     -> Aftermath
   {
-    try await perform(DocumentJob(request), for: request, id: id, readsBack: readsBack)
+    if case .consensus = request.body { return try await performConsensus(request, id: id, readsBack: readsBack) }
+    return try await perform(DocumentJob(request), for: request, id: id, readsBack: readsBack)
   }
 
   nonisolated func perform(
     _ job: DocumentJob, for request: Request, id: CommandID, readsBack: Bool
   ) async throws(SwarmError) -> Aftermath {
     try job.check(valueBytes: await writtenValueBytes)
-    let keys = job.keys
-    let hash = request.hash()
-    try await takeTurns(at: keys)
-    let result: Result<Aftermath, SwarmError>
+    let command = SubmittedCommand(request: request, id: id, hash: request.hash())
     do throws(SwarmError) {
-      result = .success(try await merge(job, for: request, id: id, hash: hash, readsBack: readsBack))
+      return try await inTurn(at: job.keys) { () throws(SwarmError) in
+        try await merge(job, for: command, readsBack: readsBack)
+      }
+    } catch .refused(.document(.checkFailed(let key, let path))) where request.id != nil {
+      // The caller will run its function again. This entry uses up the ID, so that a delayed duplicate of the request
+      // cannot commit as well.
+      let entry = Entry(
+        author: request.author, via: request.via, id: id, requestHash: command.hash, action: .failedCheck(key, path))
+      return try await submit(entry).get()
     } catch .refused(let refusal) {
-      result = .success(Aftermath(Outcome(revision: 0, result: .refused(refusal)), []))
-    } catch {
-      result = .failure(error)
+      return Aftermath(Outcome(revision: 0, result: .refused(refusal)), [])
     }
-    await endTurns(at: keys)
-    return try result.get()
   }
 
-  private nonisolated func merge(
-    _ job: DocumentJob, for request: Request, id: CommandID, hash: UInt64, readsBack: Bool
-  ) async throws(SwarmError) -> Aftermath {
+  private nonisolated func merge(_ job: DocumentJob, for command: SubmittedCommand, readsBack: Bool)
+    async throws(SwarmError) -> Aftermath
+  {
+    let request = command.request
     for _ in 0..<Swarm.mergeAttempts {
-      guard let plan = try await plan(job, for: request, id: id, hash: hash) else {
-        return try await drive(RequestOperation(request, id: id, readsBack: readsBack))
+      guard let plan = try await plan(job, for: command) else {
+        return try await drive(RequestOperation(request, id: command.id, readsBack: readsBack))
       }
-      var planned = Request(author: request.author, via: request.via, id: request.id, body: plan.body)
-      planned.demands = request.hasDocuments ? [] : request.demands
+      let isConflict = if case .conflicted = plan.stage { true } else { false }
+      var planned = Request(
+        author: request.author, via: request.via, id: request.id,
+        body: isConflict ? .write(plan.writes) : job.body(with: plan.writes))
+      planned.demands = request.needsSnapshots ? [] : request.demands
       planned.stage = plan.stage
-      if plan.hasSchema, case .planned(var terms) = plan.stage {
-        terms.verdicts =
-          try await drive(RehearsalOperation(planned, id: id, hash: hash))?.verdicts(documentCache.validValues) ?? []
+      if plan.needsRehearsal, case .planned(var terms) = plan.stage,
+        let rehearsal = try await drive(RehearsalOperation(planned, id: command.id, hash: command.hash))
+      {
+        let result = await rehearsal.run(documentCache.validValues)
+        if let duplicate = result.duplicate { throw .refused(.state(duplicate)) }
+        terms.verdicts = result.verdicts
+        terms.checks += rehearsal.unguardedKeys
         planned.stage = .planned(terms)
       }
-      let aftermath = try await drive(RequestOperation(planned, id: id, hash: hash, readsBack: readsBack))
+      let aftermath = try await drive(
+        RequestOperation(planned, id: command.id, hash: command.hash, readsBack: readsBack))
       if aftermath.outcome.result.isOvertaken { continue }
       documentCache.note(plan, by: request.author, aftermath.outcome)
       return aftermath
@@ -57,23 +68,24 @@ extension Swarm {
   }
 
   /// Returns nil if the outcome is already known. The snapshots end here, so that applying the entry copies nothing.
-  private nonisolated func plan(
-    _ job: DocumentJob, for request: Request, id: CommandID, hash: UInt64
-  ) async throws(SwarmError) -> DocumentPlanner.Plan? {
-    guard let snapshots = try await drive(SnapshotOperation(job: job, request: request, id: id, hash: hash)) else {
-      return nil
+  private nonisolated func plan(_ job: DocumentJob, for command: SubmittedCommand) async throws(SwarmError)
+    -> DocumentPlanner.Plan?
+  {
+    guard let snapshots = try await drive(SnapshotOperation(job: job, command: command)) else { return nil }
+    do { return try await plan(job, by: command.request.author, from: snapshots) } catch {
+      throw await machineError(error, of: command.id, by: command.request.author)
     }
-    let versions = snapshots.documents.map(versions(of:))
+  }
+
+  nonisolated func plan(_ job: DocumentJob, by author: AgentID, from snapshots: JobSnapshots) async throws(SwarmError)
+    -> DocumentPlanner.Plan
+  {
     let planner = DocumentPlanner(
-      author: request.author, job: job, versions: Dictionary(versions.map { ($0.snapshot.key, $0) }) { $1 },
+      author: author, job: job, versions: snapshots.documents.mapValues(versions(of:)),
       fits: { [options] in options.refusal(ofBytes: $0) == nil })
-    do throws(SwarmError) {
-      var plan = try await planner.plan()
-      plan.hasSchema = snapshots.hasSchema
-      return plan
-    } catch {
-      throw await machineError(error, of: id, by: request.author)
-    }
+    var plan = try await planner.plan()
+    plan.needsRehearsal = snapshots.needsRehearsal
+    return plan
   }
 
   nonisolated func versions(of snapshot: DocumentSnapshot) -> DocumentVersions {
@@ -83,7 +95,7 @@ extension Swarm {
   }
 
   /// The size limit of a value that a document write names. It can exceed a lowered limit, so that the key can shrink.
-  private var writtenValueBytes: Int {
+  var writtenValueBytes: Int {
     max(machine.core.settings.settings.limits.valueBytes, SwarmLimits.releasedValueBytes)
   }
 
@@ -97,9 +109,19 @@ extension Swarm {
     return try await SwarmState.past(of: ReplayableJournal(entries: journal, limits: options.tableLimits), at: revision)
   }
 
-  /// Waits behind this process's earlier writers of the keys, so that n writers cost n merges.
+  /// Runs `body` after this process's earlier writers of the keys, so that n writers cost n merges.
   ///
   /// - Parameter keys: in ascending order, which rules out a deadlock.
+  nonisolated func inTurn(at keys: [StateKey], _ body: () async throws(SwarmError) -> Aftermath)
+    async throws(SwarmError) -> Aftermath
+  {
+    try await takeTurns(at: keys)
+    let result: Result<Aftermath, SwarmError>
+    do { result = .success(try await body()) } catch { result = .failure(error) }
+    await endTurns(at: keys)
+    return try result.get()
+  }
+
   private func takeTurns(at keys: [StateKey]) async throws(SwarmError) {
     for (index, key) in keys.enumerated() {
       let queue = documentTurns[key] ?? ReplaySemaphore(permits: 1, options)
@@ -116,59 +138,5 @@ extension Swarm {
       documentTurns[key]?.leave()
       if documentTurns[key]?.isFree == true { documentTurns[key] = nil }
     }
-  }
-}
-
-/// Takes a snapshot of each document key of a job. The result is nil if the request's outcome is already known.
-private struct SnapshotOperation: LocalOperation {
-  struct Snapshots: Sendable {
-    let documents: [DocumentSnapshot]
-    /// Whether any key of the job has a schema.
-    let hasSchema: Bool
-  }
-
-  let job: DocumentJob
-  let request: Request
-  let id: CommandID
-  let hash: UInt64
-
-  var agent: AgentID? { request.author }
-
-  mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
-    Snapshots?
-  > {
-    if let stopped = swarm.stopped { throw stopped }
-    if try swarm.knownOutcome(of: request, id, hash) != nil { return .done(nil) }
-    var snapshots: [DocumentSnapshot] = []
-    for write in job.writes {
-      guard let document = write.document else { continue }
-      let snapshot = swarm.snapshot(of: write.key)
-      do throws(SwarmError) { try check(write, document, against: snapshot, in: swarm) } catch {
-        throw swarm.answer(to: id, by: request.author, after: error)
-      }
-      snapshots.append(snapshot)
-    }
-    let hasSchema = swarm.core.settings.settings.firstWithSchema(of: job.writes.lazy.map(\.key)) != nil
-    return .done(Snapshots(documents: snapshots, hasSchema: hasSchema))
-  }
-
-  private func check(
-    _ write: WriteRequest, _ document: DocumentWrite, against snapshot: DocumentSnapshot,
-    in swarm: borrowing SwarmMachine
-  ) throws(SwarmError) {
-    switch document.base?.kind {
-    case .token(let token): _ = try swarm.resolve(.revision(token.revision), field: "/base")
-    case .reference(let reference): _ = try swarm.resolve(reference, field: "/base")
-    case .value, nil: break
-    }
-    if let condition = write.ifRevision, try swarm.resolve(condition, field: "/if_revision") != snapshot.revision {
-      throw .refused(.state(.conditionFailed(write.key, current: snapshot.revision)))
-    }
-    if let type = snapshot.type, write.type ?? type != type || type == .counter || type == .set {
-      var asked = CRDTType.map
-      if case .value(let value) = document.content, value.objectValue == nil { asked = .register }
-      throw .refused(.state(.typeMismatch(write.key, holds: type, asked: write.type ?? asked)))
-    }
-    if snapshot.record?.siblings(snapshot.agents) != nil { throw .refused(.document(.hasSiblings(write.key))) }
   }
 }

@@ -14,6 +14,10 @@ struct ReplicaPlanner {
       guard seen.insert(request.key).inserted else {
         throw .invalid(field: "\(field)/state_key", "\(request.key) appears twice; put its operations into one write")
       }
+      guard request.check == nil else {
+        throw .invalid(
+          field: field, "an offline replica cannot check a value; run the transaction when you are connected")
+      }
       guard request.document == nil else {
         throw .invalid(
           field: field, "an offline replica cannot write a document; merge the value when you are connected")

@@ -86,9 +86,17 @@ struct TaskAttempt: Sendable {
       case let error? where error.mayResolveItself || error == .cancelled:
         pause = min(interval / 4, WorkerOptions.outageDelay)
       case let error?:
-        events.continuation.yield(.leaseLost(error))
+        if await !isCompleted { events.continuation.yield(.leaseLost(error)) }
         return
       }
+    }
+  }
+
+  /// Whether this attempt has completed the task. A handler can do that itself, which ends the lease.
+  private var isCompleted: Bool {
+    get async {
+      let status = try? await tasks.connection.run(.task(lease.task, timeout: .zero))
+      return status?.completedBy == tasks.agent && status?.record.attempt == lease.attempt
     }
   }
 

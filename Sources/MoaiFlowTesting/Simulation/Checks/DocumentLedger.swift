@@ -58,8 +58,8 @@ extension Entry {
   /// Whether the entry patches a document, or keeps or settles a refused write.
   var isAboutDocuments: Bool {
     switch action {
-    case .write, .conflict: true
-    case .command, .copies, .settingsChange, .notificationClaim, .agentSweep: false
+    case .write, .conflict, .failedCheck: true
+    case .command, .submission, .approval, .copies, .settingsChange, .notificationClaim, .agentSweep: false
     }
   }
 }

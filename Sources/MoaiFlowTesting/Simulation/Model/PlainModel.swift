@@ -234,8 +234,9 @@ struct PlainModel {
   private mutating func decideAction(of entry: Entry) -> PlainVerdict {
     if let id = entry.action.settles, !keptWrites.contains(id) { return .refused(.document) }
     switch entry.action {
-    // Simulated agents send no conditional settings.
-    case .command, .settingsChange: return decide(entry)
+    // Simulated agents send no conditional settings. `BankWorld` checks transactions and approved changes.
+    case .failedCheck: return .refused(.document)
+    case .command, .settingsChange, .submission, .approval: return decide(entry)
     case .write(_, let terms):
       let verdict = decide(entry)
       if verdict.isEffective, let id = terms.settles { keptWrites.remove(id) }

@@ -10,11 +10,23 @@ package struct SimulationPlan: Sendable {
     package let seed: UInt64
   }
 
+  /// The world that a plan runs in.
+  enum Subject: Sendable {
+    case swarm
+    /// A ``CopyWorld``.
+    case copies
+    /// A ``BankWorld``. It takes the steps and faults of a run about copies.
+    case transactions
+
+    init(seed: UInt64) {
+      self = seed % 7 == 6 ? .swarm : seed % 17 == 14 ? .copies : seed % 19 == 17 ? .transactions : .swarm
+    }
+  }
+
   package let seed: UInt64
   /// Processes that serve the swarm together.
   package let hubs: Int
-  /// Whether it runs in a ``CopyWorld``.
-  package let isAboutCopies: Bool
+  let subject: Subject
   package private(set) var steps: [Step]
   /// How many there were before any was left out.
   package let total: Int
@@ -23,9 +35,9 @@ package struct SimulationPlan: Sendable {
     self.seed = seed
     self.hubs = hubs
     var random = SplitMix64(seed: seed)
-    isAboutCopies = seed % 17 == 14 && seed % 7 != 6
+    subject = Subject(seed: seed)
     let character =
-      isAboutCopies
+      subject != .swarm
       ? RunCharacter(copiesAt: hubs, using: &random)
       : RunCharacter(hubs: hubs, hasDocuments: seed % 7 == 6, using: &random)
     let base = 30 + random.below(random.below(4) == 0 ? 200 : 80)

@@ -1,0 +1,96 @@
+import MoaiCRDT
+
+// The action of an entry of version 12: a tag, a byte of flags, and the fields of that action
+// (`docs/internals/Encoding.md`, "Entries"). Give a new action a new tag, and a new optional field a new flag.
+extension Entry.Action {
+  private enum Tag: UInt8 {
+    case write = 1
+    case failedCheck = 2
+    case submission = 3
+    case approval = 4
+  }
+
+  /// The optional terms of a write.
+  private struct Flags: OptionSet {
+    let rawValue: UInt8
+
+    static let settles = Flags(rawValue: 1 << 0)
+    static let copyEdit = Flags(rawValue: 1 << 1)
+    static let verdicts = Flags(rawValue: 1 << 2)
+
+    init(rawValue: UInt8) { self.rawValue = rawValue }
+
+    init(of action: Entry.Action) {
+      self = []
+      guard case .write(_, let terms) = action else { return }
+      if terms.settles != nil { insert(.settles) }
+      if terms.copyEdit != nil { insert(.copyEdit) }
+      if !terms.verdicts.isEmpty { insert(.verdicts) }
+    }
+  }
+
+  func encodeTagged(into writer: inout ByteWriter) {
+    func begin(_ tag: Tag) {
+      writer.byte(tag.rawValue)
+      writer.byte(Flags(of: self).rawValue)
+    }
+    switch self {
+    case .write(let command, let terms):
+      begin(.write)
+      command.encode(into: &writer)
+      writer.list(terms.checks) { $0.encode(into: &$1) }
+      if let id = terms.settles { writer.varint(UInt64(id)) }
+      terms.copyEdit?.encode(into: &writer, version: Entry.liveDocumentsVersion)
+      if !terms.verdicts.isEmpty { writer.list(terms.verdicts) { $0.encode(into: &$1) } }
+    case .failedCheck(let key, let path):
+      begin(.failedCheck)
+      writer.string(key.name.string)
+      writer.path(path)
+    case .submission(let command, let changes):
+      begin(.submission)
+      command.encode(into: &writer)
+      writer.pendingChanges(changes)
+    case .approval(let command, let plan):
+      begin(.approval)
+      command.encode(into: &writer)
+      plan.encode(into: &writer)
+    case .command, .conflict, .copies, .settingsChange, .notificationClaim, .agentSweep:
+      preconditionFailure("this action has an earlier version")
+    }
+  }
+
+  init(taggedFrom reader: inout ByteReader) throws(DecodingFailure) {
+    let number = try reader.byte("entry.action")
+    let flags = Flags(rawValue: try reader.byte("entry.flags"))
+    switch Tag(rawValue: number) {
+    case .write:
+      let command = try Command(from: &reader)
+      var terms = WriteTerms(checks: try reader.list("entry.checks", KeyRevision.decode))
+      if flags.contains(.settles) { terms.settles = try reader.revision("entry.settles") }
+      if flags.contains(.copyEdit) {
+        terms.copyEdit = try CopyEditStamp(from: &reader, version: Entry.liveDocumentsVersion)
+      }
+      if flags.contains(.verdicts) { terms.verdicts = try reader.list("entry.verdicts", SchemaVerdict.decode) }
+      self = .write(command, terms)
+    case .failedCheck: self = .failedCheck(try reader.key("check.key"), try reader.path("check.path"))
+    case .submission: self = .submission(try Command(from: &reader), try reader.pendingChanges())
+    case .approval: self = .approval(try Command(from: &reader), try ApprovalPlan(from: &reader))
+    case nil: throw reader.failure(.malformed("\(number) is not an action"), "entry.action")
+    }
+    guard flags == Flags(of: self), fitsItsCommand else {
+      throw reader.failure(.malformed("the flags or the command do not fit action \(number)"), "entry.action")
+    }
+  }
+
+  private var fitsItsCommand: Bool {
+    switch self {
+    case .write(let command, let terms): command.writesThatMayBeDocuments != nil && !terms.checks.isEmpty
+    case .submission(.consensus(.propose(let specification, let writes, _), _), let changes):
+      changes.count == 1 && changes[0] != nil && writes.isEmpty && specification.allowsChange
+    case .submission(.question(.ask(let question, _), _), let changes): changes.count == question.choices.count
+    case .approval(.consensus(.propose, _), _), .approval(.question(.ask, _), _): false
+    case .approval(.consensus, _), .approval(.question, _), .failedCheck: true
+    default: false
+    }
+  }
+}

@@ -1,0 +1,51 @@
+import MoaiCRDT
+
+extension DocumentVersions {
+  /// The part that a check of this path covers now, and its digest.
+  func currentPart(at path: DocumentPath) async -> (part: CheckedPart, digest: UInt64) {
+    await MergeLane.run(bytes: snapshot.size) {
+      let part = CheckedPart(path, in: currentValue())
+      return (part, part.digest)
+    }
+  }
+
+  /// Returns the check in the form that needs no history.
+  ///
+  /// - Throws: `checkFailed` if the part has another value now.
+  @discardableResult
+  func verify(_ check: DocumentCheck) async throws(SwarmError) -> DocumentCheck {
+    let expected: UInt64
+    switch check.expected {
+    case .digest(let digest): expected = digest
+    case .base(let base):
+      let seen = try await value(of: base)
+      expected = await MergeLane.run(bytes: snapshot.size) { CheckedPart(check.path, in: seen).digest }
+    }
+    guard await currentPart(at: check.path).digest == expected else {
+      throw .refused(.document(.checkFailed(snapshot.key, check.path)))
+    }
+    return DocumentCheck(path: check.path, expected: .digest(expected))
+  }
+}
+
+extension SwarmMachine {
+  /// Refuses a base from another epoch, or one that this process has not reached.
+  func requireKnown(_ base: DocumentBase?, field: String) throws(SwarmError) {
+    switch base?.kind {
+    case .token(let token): _ = try resolve(.revision(token.revision), field: field)
+    case .reference(let reference): _ = try resolve(reference, field: field)
+    case .value, nil: break
+    }
+  }
+
+  /// Takes one snapshot of each key that is checked or written as a document.
+  func snapshots(for requests: [WriteRequest]) throws(SwarmError) -> [StateKey: DocumentSnapshot] {
+    var snapshots: [StateKey: DocumentSnapshot] = [:]
+    for request in requests where request.document != nil || request.check != nil {
+      try requireKnown(request.document?.base, field: "/base")
+      if case .base(let base)? = request.check?.expected { try requireKnown(base, field: "/check") }
+      if snapshots[request.key] == nil { snapshots[request.key] = snapshot(of: request.key) }
+    }
+    return snapshots
+  }
+}

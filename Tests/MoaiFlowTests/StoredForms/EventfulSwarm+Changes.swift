@@ -1,0 +1,44 @@
+import MoaiCRDT
+
+@testable import MoaiFlow
+
+extension EventfulSwarm {
+  /// A swarm with each action of entry version 12. One proposal and one question stay open.
+  init(changes: Void) throws {
+    self.init(harness: CoreHarness())
+    let key = try StateKey("doc")
+    let absent = [KeyRevision(key: try StateKey("absent"), revision: 0)]
+    let put = [KeyWrite(key: key, content: .operations([.put(field: "n", 1)]))]
+    apply(.agent(.register(ann, AgentProfile.Change())))
+    apply(.state(.write(put)), terms: WriteTerms(checks: absent))
+    let verdicts = [SchemaVerdict(premise: .init(key: key, touchedAt: 1, schema: 2), violations: [])]
+    let stamp = CopyEditStamp(copy: ReplicaID(7), number: 1, first: 1)
+    apply(.state(.write(put)), terms: WriteTerms(settles: 1, copyEdit: stamp, verdicts: verdicts, checks: absent))
+    apply(.state(.write(put)), terms: WriteTerms(checks: [KeyRevision(key: key, revision: 1)]))
+    apply(action: .failedCheck(key, try DocumentPath(checking: "/n")))
+
+    let write = WriteRequest(key, document: DocumentWrite(.value(["n": 2]), base: .value(["n": 1])))
+    let plan = DocumentPlanner.Plan(
+      writes: [], stage: .submitted, sights: [key: DocumentSight(value: ["n": 1])],
+      checks: [WriteRequest(checking: key, base: .value(["n": 1]))])
+    let change = PendingChange(DocumentJob(writes: [write], command: nil, origin: .request), plan)
+    let propose = Command.consensus(.propose(ProposalSpecification("change"), writes: [], proposed: nil), epoch)
+    let ask = Command.question(.ask(Question("Change?", choices: ["yes", "no"]), writes: [[], []]), epoch)
+    let proposal = ProposalID(epoch: epoch, revision: next)
+    let question = QuestionID(epoch: epoch, revision: next + 1)
+    for _ in 0..<2 {
+      apply(action: .submission(propose, [change]))
+      apply(action: .submission(ask, [change, nil]))
+    }
+    let vote = Command.consensus(.vote(proposal, .for, signature: nil), epoch)
+    apply(vote)
+    let patch = KeyWrite(key: key, PatchWrite(type: .map, patch: DocumentPatch(from: ["n": 1], to: ["n": 2])), at: 2)
+    let premises = [KeyRevision(key: key, revision: 2)]
+    apply(
+      action: .approval(vote, .init(change: change.hash, author: ann, premises: premises, result: .writes([patch], [])))
+    )
+    let answer = Command.question(.answer(question, "yes"), epoch)
+    let stale = ApprovalPlan(change: change.hash, author: ann, premises: [], result: .refused(reason: "stale"))
+    apply(answer, by: "pat", action: .approval(answer, stale))
+  }
+}
