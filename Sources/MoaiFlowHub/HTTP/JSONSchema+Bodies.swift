@@ -48,14 +48,18 @@ extension JSONSchema {
 
   static let message: StateValue = closed(OutgoingMessage.form.asked)
 
+  static let check: StateValue = closed(DocumentCheck.asked)
+
+  /// An item of a list of writes. It can also be a check.
   static let write: StateValue = closed(
     [
       .text("state_key").required, .list("ops", of: operation), .anything("value"), .flag("delete"), .number("share"),
-      .flag("replace"), .reference("base"), .reference("if_revision"), .crdtType, .strategy,
+      .flag("replace"), .reference("base"), .reference("if_revision"), .crdtType, .strategy, .text("path"),
+      .reference("check"),
     ] + documentFields,
     forms: [
       ["required": ["ops"]], form("delete", [true], needs: ["delete"]), ["required": ["share"]],
-      ["required": ["edits"]], ["required": ["value"]], ["required": ["merge"]],
+      ["required": ["edits"]], ["required": ["value"]], ["required": ["merge"]], ["required": ["check"]],
     ])
 
   /// A version of a value, as ``StateVersion`` reads it.

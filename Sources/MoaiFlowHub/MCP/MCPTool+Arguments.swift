@@ -14,7 +14,15 @@ extension MCPTool {
   }
 
   /// Coerces arguments to their schemas where the intent is clear. Validation rejects the rest later.
-  func normalized(_ given: StateValue) -> StateValue { given.isNull ? [:] : MCPTool.meant(given, by: taken) }
+  func normalized(_ given: StateValue) -> StateValue {
+    let coerced = given.isNull ? [:] : MCPTool.meant(given, by: taken)
+    guard var object = coerced.objectValue else { return coerced }
+    // Some models fill in every argument. An argument that takes any value is the agent's own data.
+    for argument in arguments where !argument.isRequired && !argument.keepsEmpty && argument.schema["type"] != nil {
+      if ["", [], [:]].contains(object[argument.name]) { object = object.removing(argument.name) }
+    }
+    return .object(object)
+  }
 
   /// Coerces a value recursively. Where the schema allows any type, the value is the agent's own data and is left
   /// unchanged, so 5.0 stays a double and a string stays a string.

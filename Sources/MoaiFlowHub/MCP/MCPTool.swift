@@ -14,9 +14,12 @@ package struct MCPTool: Sendable {
     /// The full schema, if ``schema`` omits details.
     var whole: StateValue?
     var isRequired = false
+    /// Whether an empty string, list or object has a meaning. Otherwise it counts as omitted.
+    var keepsEmpty = false
 
     var required: Argument { Argument(name: name, schema: schema, whole: whole, isRequired: true) }
     var optional: Argument { Argument(name: name, schema: schema, whole: whole) }
+    var keepingEmpty: Argument { Argument(name: name, schema: schema, whole: whole, keepsEmpty: true) }
   }
 
   static let maxBytes = Argument(

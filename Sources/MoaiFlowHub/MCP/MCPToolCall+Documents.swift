@@ -40,7 +40,7 @@ extension MCPToolCall {
     return DocumentBase(text) != nil && RevisionReference(text) == nil
   }
 
-  private static func isEdit(_ operation: StateValue) -> Bool {
+  static func isEdit(_ operation: StateValue) -> Bool {
     guard let name = operation["op"]?.stringValue else { return false }
     return operation["path"] != nil || operation["section"] != nil
       || DocumentEdit.names.contains(name) && name != "increment" && name != "remove"
@@ -136,9 +136,16 @@ extension MCPToolCall {
       $0["state_key"] == conflicts.first?["state_key"]
     }
     let key = conflicts.first?["state_key"] ?? .null
+    let merge = try? RefusedMerge.form.read(json: .object(failure.notes))
     var advice = "Nothing was written. Correct the operation, and send it again"
     if conflicts.contains(where: { $0["reason"] == "ambiguous_base" }) {
       advice = "Nothing was written. Call state_get, make your change to that value, and pass its base"
+    } else if let id = failure.notes["conflict_id"], merge?.conflicts.contains(where: \.isMistake) == true {
+      // The stored part may only resemble the one that the model meant, so the written side cannot win.
+      advice = """
+        Nothing was written. Correct the operation, and send it again. To apply only the rest of your write, call \
+        state_update with conflict_id \(id) and settle "stored"
+        """
     } else if let id = failure.notes["conflict_id"] {
       advice = """
         Nothing was written. To apply the rest of your write and keep the stored version of these parts, call \
@@ -147,7 +154,7 @@ extension MCPToolCall {
     }
     // `state_set` was released with this code and with the field `changed`.
     let isReleased = write?["value"] != nil && !MCPToolCall.isBase(write?["base"])
-    let problem = (try? RefusedMerge.form.read(json: .object(failure.notes)))?.summary ?? failure.detail
+    let problem = merge?.summary ?? failure.detail
     var explained = MCPFailure(
       code: isReleased ? "condition_failed" : failure.code, detail: "\(problem.prefix(600)). \(advice)",
       hasNextStep: true)

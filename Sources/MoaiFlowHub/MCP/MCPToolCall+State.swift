@@ -21,6 +21,8 @@ extension MCPToolCall {
   }
 
   mutating func updateState() async throws -> StateObject {
+    if arguments["writes"] != nil { return try await updateKeys() }
+    _ = try fields.required("state_key")
     if arguments["conflict_id"] != nil || arguments["settle"] != nil { return try await settle() }
     let operations = try fields.required("ops")
     if let document = await documentWrite(arguments) { return try await merge(document, includesValue: false) }
@@ -83,35 +85,6 @@ extension MCPToolCall {
     return try await send()
   }
 
-  /// The writes happen at approval, so the current revisions cannot protect them.
-  mutating func propose() async throws -> StateObject {
-    try await deriveWrites("on_approval") { call, write in
-      write["value"] == nil ? write : MCPToolCall.typed(write, await call.metadata(write))
-    }
-    return try await send()
-  }
-
-  /// Checks a list of writes, and transforms each.
-  mutating func deriveWrites(_ name: UTF8String, _ transform: (MCPToolCall, StateObject) async -> StateObject)
-    async throws
-  {
-    guard let writes = arguments[name]?.arrayValue else { return }
-    var derived: [StateValue] = []
-    for (index, write) in writes.enumerated() {
-      guard write["delete"] != true || write["if_revision"] != nil else {
-        throw WireError(
-          JSONPointer.root.appending(name.string).appending(index),
-          "a delete needs if_revision; set it to the revision that state_get returned")
-      }
-      if case .object(let fields) = write {
-        derived.append(.object(await transform(self, fields)))
-      } else {
-        derived.append(write)
-      }
-    }
-    derive(arguments.setting(name, to: .array(derived)))
-  }
-
   /// The listing entry of a write's key. Nil if the key does not exist.
   func metadata(_ write: StateObject) async -> StateValue? {
     guard let key = write["state_key"]?.stringValue else { return nil }
@@ -120,7 +93,7 @@ extension MCPToolCall {
   }
 
   /// An object that is written to a new key becomes a map.
-  private static func typed(_ write: StateObject, _ metadata: StateValue?) -> StateObject {
+  static func typed(_ write: StateObject, _ metadata: StateValue?) -> StateObject {
     guard metadata == nil, write["crdt_type"] == nil, write["value"]?.objectValue != nil else { return write }
     return write.setting("crdt_type", to: "map")
   }
@@ -166,6 +139,11 @@ extension MCPToolCall {
     if failure.code == "schema_violation" {
       let advice = "; correct the write and send it again. state_get with schema: true shows the whole schema"
       return MCPFailure(code: failure.code, detail: failure.detail + advice, hasNextStep: true)
+    }
+    if failure.code == "check_failed" {
+      var explained = failure
+      explained.detail += ". Read it again, and decide whether your change still applies"
+      return explained
     }
     guard failure.code == "condition_failed" else { return failure }
     for write in [arguments] + (arguments["writes"]?.arrayValue ?? []) {

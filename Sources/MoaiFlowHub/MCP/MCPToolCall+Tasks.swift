@@ -56,14 +56,7 @@ extension MCPToolCall {
       if budget.isDefault { budget.bytes = MCPTool.defaultBytes }
       (budget.list, budget.inside) = (MCPTool.List(field: "tasks", rest: .taken(nil)), "next")
     }
-    let keys = (arguments["writes"]?.arrayValue ?? []).map { $0["state_key"] }
-    let isRepeating = Set(keys).count < keys.count
-    for case .object(let write) in arguments["writes"]?.arrayValue ?? [] { try await refuseUnseenLosses(of: write) }
-    try await deriveWrites("writes") { call, write in
-      // A request can write a key more than once only with plain writes.
-      if !isRepeating || write["value"] == nil, let document = await call.documentWrite(write) { return document }
-      return write["value"] == nil ? write : await call.protecting(write)
-    }
+    try await prepareWrites()
     let response: StateObject
     do { response = try await send() } catch var failure as MCPFailure {
       if !["lease_lost", "wrong_state", "unknown_task"].contains(failure.code) {
@@ -102,9 +95,21 @@ extension MCPToolCall {
       {
         fields = fields.setting("blocked_by", to: blockers)
       }
+      if task["state"] == "blocked", let reason = await refusedApproval(of: task) {
+        fields = fields.setting("blocked_because", to: StateValue(reason))
+      }
       listed.append(.object(fields))
     }
     return page.setting("tasks", to: .array(listed))
+  }
+
+  /// Why the proposal that a task waits for keeps it from starting. Nil if it has none, or that is not the cause.
+  private func refusedApproval(of task: StateValue) async -> String? {
+    guard let id = task["approval"]?.stringValue, let proposal = await backend.get("proposals", id),
+      let decision = proposal["decision"]?.stringValue
+    else { return nil }
+    guard decision == "approved" else { return "proposal \(id) was not approved (\(decision))" }
+    return proposal["reason"]?.stringValue.map { "proposal \(id) was approved, but nothing was written: \($0)" }
   }
 
   /// Gives each claimed task the path and the context of its plan, in at most half of the response.

@@ -68,5 +68,8 @@ extension MCPToolCall {
     return try await send()
   }
 
-  func ask() async throws -> StateObject { try await sendInterruptibly(awaiting: .answer) { $0["state"] == "open" } }
+  mutating func ask() async throws -> StateObject {
+    await prepareAnswerChanges()
+    return try await sendInterruptibly(awaiting: .answer) { $0["state"] == "open" }
+  }
 }

@@ -26,12 +26,12 @@ extension Route {
     Route(
       .post, proposals, "Create a proposal and start its vote", needs: .write,
       takes: ProposalSpecification.form.asked + [.list("on_approval", of: JSONSchema.write), .author],
-      answers: ResponseSchema(statuses: [201], fields: ProposalStatus.form.answered, locates: true)
+      answers: ResponseSchema(statuses: [201], fields: ProposalStatus.form.answered + [.text("warning")], locates: true)
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
-      let command = ConsensusCommand.propose(
-        try ProposalSpecification.form.read(body), writes: [], proposed: nil)
+      let specification = try ProposalSpecification.form.read(body)
+      let command = ConsensusCommand.propose(specification, writes: [], proposed: nil)
       var writes: [WriteRequest] = []
       for (json, place) in try body.elements("on_approval", atMost: ListLimit.writes) ?? [] {
         writes.append(try WriteRequest(json: json, at: place))
@@ -47,7 +47,10 @@ extension Route {
         status = try await swarm.proposals.status(of: id)
       }
       guard let status else { throw Problem(.consensus(.unknown(id))) }
-      var response = HubResponse.json(status.json, status: .created)
+      var fields = ProposalStatus.form.fields(of: status)
+      let warning = await swarm.warning(aboutWaiting: writes, guarding: specification.subject?.key)
+      fields.add("warning", warning.map { StateValue($0) })
+      var response = HubResponse.json(fields.json, status: .created)
       response.headers[.location] = "proposals/\(id)"
       return response
     },
@@ -70,6 +73,13 @@ extension Route {
       }
       guard let status else { throw Problem(.consensus(.unknown(id))) }
       return .json(status.json)
+    },
+    Route(
+      .get, "\(proposal)/changes", "Show what a proposal's writes would do now", needs: .read,
+      answers: ResponseSchema(fields: ChangePreview.list.answered)
+    ) { request, hub in
+      let changes = try await hub.swarm(of: request).proposals.changes(of: try request.proposal())
+      return .json(ChangePreview.list.json(of: changes))
     },
     Route(
       .post, "\(proposal)/votes", "Vote, or change a vote; returns the updated proposal", needs: .write,

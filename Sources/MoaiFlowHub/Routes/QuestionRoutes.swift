@@ -28,7 +28,7 @@ extension Route {
       takes: Question.form.asked + [
         .map("on_answer", of: ["type": "array", "items": JSONSchema.write]), .number("wait_ms"), .author,
       ],
-      answers: ResponseSchema(statuses: [201], fields: QuestionStatus.form.answered, locates: true)
+      answers: ResponseSchema(statuses: [201], fields: QuestionStatus.form.answered + [.text("warning")], locates: true)
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
@@ -41,7 +41,13 @@ extension Route {
         try await QuestionDesk(connection: swarm, agent: author.agent, via: author.via)
           .ask(asked, byChoice: writes, waiting: .milliseconds(wait), id: id)
       }
-      var response = HubResponse.json(status.json, status: .created)
+      var fields = QuestionStatus.form.fields(of: status)
+      for choice in asked.choices where status.end == nil {
+        guard let warning = await swarm.warning(aboutWaiting: writes[UTF8String(choice)] ?? []) else { continue }
+        fields.add("warning", text: warning)
+        break
+      }
+      var response = HubResponse.json(fields.json, status: .created)
       response.headers[.location] = "questions/\(status.id)"
       return response
     },
@@ -57,12 +63,22 @@ extension Route {
       return .json(status.json)
     },
     Route(
+      .get, "\(question)/changes", "Show what each answer's writes would do now", needs: .read,
+      answers: ResponseSchema(fields: ChangePreview.list.answered)
+    ) { request, hub in
+      let changes = try await hub.swarm(of: request).questions.changes(of: try request.question())
+      return .json(ChangePreview.list.json(of: changes))
+    },
+    Route(
       .post, "\(question)/answer", "Answer a question, as a person", needs: .write,
-      takes: [.text("answer").required, .author], answers: ResponseSchema(fields: QuestionStatus.form.answered)
+      takes: [.text("answer").required, .text("change_hash"), .author],
+      answers: ResponseSchema(fields: QuestionStatus.form.answered)
     ) { request, hub in
       let body = try request.object()
       let (desk, id) = try await desk(for: body, of: request, hub)
-      return .json(try await desk.answer(try request.question(), try body.text("answer").string, id: id).json)
+      let hash = body.optional("change_hash") == nil ? nil : try body.text("change_hash").string
+      let answer = try body.text("answer").string
+      return .json(try await desk.answer(try request.question(), answer, changeHash: hash, id: id).json)
     },
     Route(
       .post, "\(question)/withdraw", "Withdraw a question that you asked", needs: .write, takes: [.author],

@@ -83,8 +83,21 @@ extension Route {
       return try await StateWrite(request, hub).delete(write)
     },
     Route(
+      .post, "\(swarm)/state/{state_key}/read", "Read a part for a transaction, and confirm its earlier reads",
+      needs: .read, takes: [.text("path"), .list("checks", of: JSONSchema.check)],
+      answers: ResponseSchema(fields: PartReading.form.answered)
+    ) { request, hub in
+      let key = try request.stateKey()
+      let body = try request.optionalObject()
+      let path = body.optional("path") == nil ? .root : try DocumentPath(checking: try body.text("path").string)
+      let reading = try await hub.swarm(of: request).read(key, at: path, confirming: try body.checks())
+      return .json(PartReading.form.json(of: reading))
+    },
+    Route(
       .post, "\(swarm)/batch", "Write several keys in one entry", needs: .write, isConditional: true,
-      takes: [.list("writes", of: JSONSchema.write).required, .author, .text("lease")],
+      takes: [
+        .list("writes", of: JSONSchema.write).required, .list("checks", of: JSONSchema.check), .author, .text("lease"),
+      ],
       answers: ResponseSchema(
         statuses: [200, 201],
         fields: [

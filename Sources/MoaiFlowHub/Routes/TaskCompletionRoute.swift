@@ -74,7 +74,7 @@ extension Problem {
 extension TaskCommand {
   static let completionFields: [JSONSchema.Field] = [
     .text("token").required, .anything("result"), .list("writes", of: JSONSchema.write),
-    .list("messages", of: JSONSchema.message),
+    .list("checks", of: JSONSchema.check), .list("messages", of: JSONSchema.message),
   ]
 
   /// Reads a completion without its writes, which the swarm must plan first.
@@ -90,8 +90,13 @@ extension WireObject {
     }
   }
 
-  /// The requests in the `writes` field, if there is one.
+  /// The requests in the fields `writes` and `checks`.
   func writes() throws -> [WriteRequest] {
     try (elements("writes", atMost: ListLimit.writes) ?? []).map { try WriteRequest(json: $0.value, at: $0.place) }
+      + checks()
+  }
+
+  func checks() throws -> [WriteRequest] {
+    try (elements("checks", atMost: ListLimit.writes) ?? []).map { try WriteRequest(check: $0.value, at: $0.place) }
   }
 }

@@ -50,9 +50,9 @@ extension MCPTool {
       name: name, schema: ["type": "array", "items": element], whole: whole.map { ["type": "array", "items": $0] })
   }
 
+  /// Writes and checks. Only `state_update` explains their forms, to keep the tool list small.
   static func writes(_ name: UTF8String, about: String) -> Argument {
-    list(name, ["type": "object", "description": "{state_key, value} or {state_key, ops}"], JSONSchema.write)
-      .described(as: about)
+    list(name, ["type": "object"], JSONSchema.write).described(as: about)
   }
 
   private static func field(_ name: UTF8String, _ type: StateValue, _ about: String?) -> Argument {
@@ -65,6 +65,6 @@ extension MCPTool.Argument {
   func described(as text: String?) -> Self {
     guard let text, let fields = schema.objectValue else { return self }
     let schema = StateValue.object(fields.setting("description", to: StateValue(text)))
-    return Self(name: name, schema: schema, whole: whole, isRequired: isRequired)
+    return Self(name: name, schema: schema, whole: whole, isRequired: isRequired, keepsEmpty: keepsEmpty)
   }
 }

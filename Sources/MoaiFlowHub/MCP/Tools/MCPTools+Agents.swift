@@ -34,7 +34,7 @@ extension MCPTool {
       arguments: [
         text("since", about: "The handle field of your previous wait result, so that you miss no event."),
         number("wait_ms", about: "How long to wait. Default: 25000 ms."),
-        text("key", about: "Also return when a shared key with this prefix changes."),
+        text("key", about: "Also return when a shared key with this prefix changes.").keepingEmpty,
       ], defaults: ["wait_ms": 25_000, "include": "events"], isCore: true, reportsUnread: false,
       handler: { try await $0.waitForEvents() }),
     MCPTool(

@@ -18,7 +18,7 @@ extension MCPTool {
         text("person", about: "The only person who may answer."),
         text("role", about: "A label that says who should answer, such as \"designer\"."),
         object(
-          "on_answer", about: "Shared values to set for each answer, such as {\"yes\": [{state_key, value}]}."),
+          "on_answer", about: "For each answer, writes as in state_update: {\"yes\": [...]}."),
         waitTime(for: "the answer"),
       ], whole: "the question was asked; questions_list shows it in full",
       handler: { try await $0.ask() }),
@@ -26,7 +26,7 @@ extension MCPTool {
       name: "questions_list", description: "List the questions that agents have asked people, with any answers.",
       method: .get, path: "questions", effect: .reads,
       arguments: [flag("open", about: "Show only questions that await an answer.")] + paging,
-      list: List(field: "questions", rest: .after("id"))),
+      list: List(field: "questions", rest: .after("id")), handler: { try await $0.listQuestions() }),
     MCPTool(
       name: "question_withdraw", description: "Withdraw a question that you asked.",
       method: .post, path: "questions/{id}/withdraw", effect: .replaces, arguments: [text("id").required],

@@ -13,8 +13,8 @@ extension MCPTool {
         """,
       method: .get, path: "state/{state_key}", effect: .reads,
       arguments: [
-        stateKey, text("path"), text("section"), number("start", about: "The first line or item to read."),
-        text("field"), revision("at", about: "Read the value as it was at this revision."),
+        stateKey, text("path").keepingEmpty, text("section"), number("start", about: "The first line or item to read."),
+        text("field").keepingEmpty, revision("at", about: "Read the value as it was at this revision."),
         flag("schema", about: "Read the key's JSON Schema instead."),
       ], isCore: true, alwaysReturned: ["state_key"],
       handler: { try await $0.getState() }),
@@ -54,12 +54,18 @@ extension MCPTool {
         """,
       method: .post, path: "state/{state_key}/ops", effect: .adds,
       arguments: [
-        stateKey, list("ops", ["type": "object"], JSONSchema.operationOrEdit), base, number("conflict_id"),
+        stateKey.optional, list("ops", ["type": "object"], JSONSchema.operationOrEdit), base,
+        writes(
+          "writes",
+          about: """
+            Instead of state_key, for several keys, all or none: {state_key, ops or value, base}. To require that a \
+            part you read is unchanged, add {state_key, path, check: its base}.
+            """), number("conflict_id"),
         text("settle", ["stored", "written", "discard"])
           .described(as: "With conflict_id, instead of ops: applies a refused write, with this side winning."),
         revision("if_revision", about: "Write only if the key is still at this revision."), whileHoldingTask,
       ], whole: "the value was updated; state_get shows it in full", isCore: true,
-      handler: { try await $0.updateState() }),
+      alwaysReturned: ["revision", "cursor"], handler: { try await $0.updateState() }),
     MCPTool(
       name: "state_delete",
       description: "Delete a shared value. The call fails if the value has changed since you read it.",
@@ -82,7 +88,8 @@ extension MCPTool {
     MCPTool(
       name: "state_explain",
       description: "Explain an unexpected shared value: which agent wrote each part or line, and what was overwritten.",
-      method: .get, path: "state/{state_key}/explain", effect: .reads, arguments: [stateKey, text("path")],
+      method: .get, path: "state/{state_key}/explain", effect: .reads,
+      arguments: [stateKey, text("path").keepingEmpty],
       list: List(field: "parts", rest: .none),
       handler: { call in
         let response = try await call.send()

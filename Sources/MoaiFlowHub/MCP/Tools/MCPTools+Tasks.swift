@@ -36,7 +36,8 @@ extension MCPTool {
         as in task_add. To clear a field such as assigned_to, pass an empty string.
         """,
       method: .patch, path: "tasks/{id}", effect: .replaces,
-      arguments: [taskNumber] + taskFields(omitting: ["not_before", "max_attempts", "name", "plan"]).map(\.optional),
+      arguments: [taskNumber]
+        + taskFields(omitting: ["not_before", "max_attempts", "name", "plan"]).map(\.keepingEmpty),
       whole: "the task was changed; pass its id as task to task_list to see it in full",
       handler: { try await $0.changeTask() }),
     MCPTool(
@@ -64,7 +65,7 @@ extension MCPTool {
       method: .post, path: "tasks/{task}/complete", effect: .replaces,
       arguments: [
         taskToken, any("result"),
-        writes("writes", about: "Changes to shared values, applied together with the completion."),
+        writes("writes", about: "As in state_update. Applied together with the completion."),
         flag("next", about: "Also claim the next task."),
         list("messages", ["type": "object", "description": "{to, body}"], JSONSchema.message)
           .described(as: "Messages to send together with the completion."),

@@ -28,16 +28,15 @@ extension MCPTool {
           as:
             "The key that the vote is about, and the revision that you read. If the key changes before the approval, nothing is written."
         ),
-        writes("on_approval", about: "Changes to shared values, applied if the proposal is approved."),
+        writes("on_approval", about: "Writes as in state_update, applied if the proposal is approved."),
       ], defaults: ["timeout_ms": 3_600_000], whole: "the proposal was opened; proposals_list shows it in full",
       precheck: rejectSignedVotes,
       handler: { try await $0.propose() }),
     MCPTool(
       name: "vote",
       description: """
-        Vote on an open proposal, or change your vote. Before you vote, read the proposal's on_approval field. It lists \
-        the changes to shared values that an approval applies. Some proposals also apply them if voting times out. \
-        Those have a fallback field.
+        Vote on an open proposal, or change your vote. Before you vote, read the diff in its changes field in \
+        proposals_list. An approval applies it. A proposal with a fallback field also writes if voting times out.
         """,
       method: .post, path: "proposals/{proposal}/votes", effect: .replaces,
       arguments: [
@@ -47,10 +46,10 @@ extension MCPTool {
       whole: "your vote was recorded; proposals_list shows the full proposal"),
     MCPTool(
       name: "proposals_list",
-      description: "List the proposals that agents vote on, with their decisions.",
+      description: "List the proposals that agents vote on, with their diffs, votes and decisions.",
       method: .get, path: "proposals", effect: .reads,
       arguments: [flag("open", about: "Show only undecided proposals.")] + paging,
-      list: List(field: "proposals", rest: .after("id"))),
+      list: List(field: "proposals", rest: .after("id")), handler: { try await $0.listProposals() }),
   ]
 
   /// A signed vote needs fields that the tool does not take. Without this check, the model would learn that field by
