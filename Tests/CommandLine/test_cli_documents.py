@@ -48,12 +48,12 @@ class Shell:
             (self.folder / name).write_bytes(content if isinstance(content, bytes) else content.encode())
         return self.run("moai-flow", "merge", *names, status=status)
 
-    def in_terminal(self, *arguments, typed=b""):
-        """Runs `moai-flow state` under a pseudo-terminal, and returns the lines that it shows."""
+    def in_terminal(self, *arguments, typed=b"", command="state"):
+        """Runs a command of `moai-flow` under a pseudo-terminal, and returns the lines that it shows."""
         controller, terminal = pty.openpty()
         with open(controller, "r+b", buffering=0) as screen:
             process = subprocess.Popen(
-                [PROGRAM, "state", *arguments], cwd=self.folder, env=self.environment | {"NO_COLOR": "1"},
+                [PROGRAM, command, *arguments], cwd=self.folder, env=self.environment | {"NO_COLOR": "1"},
                 stdin=terminal, stdout=terminal, stderr=terminal)
             os.close(terminal)
             screen.write(typed)
@@ -341,3 +341,26 @@ def test_merge_prints_its_outcome_as_json(tmp_path):
     shell.merge_files(".json", "[1]", "[2]", "[3]", status=1)
     output, _ = shell.run("moai-flow", "merge", "base.json", "ours.json", "theirs.json", "--json", status=1)
     assert [conflict["written"] for conflict in json.loads(output)["conflicts"]] == [[3]]
+
+
+def test_a_person_sees_the_diff_of_a_suggestion_and_lends_it_their_rights(tmp_path):
+    shell = Shell(tmp_path)
+    hub = RealHub()
+    try:
+        swarm = hub.client.swarm()
+        swarm.join("pat").state.merge("plan", PLAN)
+        swarm.set_policy({"pattern": "plan", "writers": ["pat"]})
+        ben = swarm.join("ben")
+        ben.register()
+        change = [{"state_key": "plan", "edits": [{"op": "set", "path": "/title", "value": "new", "old": "old"}]}]
+        question = ben.ask_person("Rename?", choices=["yes", "no"], on_answer={"yes": change})["id"]
+        proposal = ben.propose("Rename", on_approval=change)["id"]
+        shell.environment |= {"MOAI_FLOW_DATA": hub.data, "MOAI_FLOW_AGENT": "pat"}
+        assert {'- "old"', '+ "new"'} <= set(shell.in_terminal(command="questions"))
+        assert "An answer writes plan" in " ".join(shell.in_terminal(command="status"))
+        assert "does not let ben write" in shell.run("moai-flow", "proposals", "show", proposal)[0]
+        assert "terminal" in shell.run("moai-flow", "answer", question, "yes", status=1)[1]
+        assert '+ "new"' in shell.in_terminal(question, "y", command="answer", typed=b"y\n")
+        assert swarm.state.value("plan")["title"] == "new"
+    finally:
+        hub.close()

@@ -17,7 +17,7 @@ struct DemoTests {
   func theDemoHolds() throws {
     let answer = try moai("demo", "--agents", "3", "--seconds", "1")
     answer.expectSuccess()
-    #expect(answer.lines.last?.hasPrefix("All 41 checks passed") == true, "\(answer.output)")
+    #expect(answer.lines.last?.hasPrefix("All 43 checks passed") == true, "\(answer.output)")
     let isTooLong = answer.lines.filter { $0.count > 80 && !$0.hasPrefix("folder ") }
     #expect(isTooLong == [])
   }

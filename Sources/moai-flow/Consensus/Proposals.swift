@@ -120,7 +120,8 @@ struct ProposalsShow: SwarmCommand {
     commandName: "show",
     abstract: "Show a proposal, or wait for its decision.",
     discussion: """
-      Shows the proposal's details, each agent's vote, and the values that the decision wrote.
+      Shows the proposal's details and each agent's vote. For an open proposal, it also shows the diff that an approval \
+      would apply, or why that no longer applies.
 
       With --wait, exits with 0 if the proposal is approved, and with 1 if it is rejected, has timed out or is still \
       open.
@@ -148,7 +149,13 @@ struct ProposalsShow: SwarmCommand {
     guard let status = found else { throw Failure(.no, ConsensusRefusal.unknown(id).description) }
     if wait != nil { return try status.report(output) }
     if output.json { return try output.write(status.json) }
-    try lines(of: status).write()
+    var lines = lines(of: status)
+    if status.decision == nil, status.onApproval != [] {
+      // A hub of an earlier release has no diffs.
+      let changes = try? await target.readingSwarm { try await $0.proposals.changes(of: id) }
+      for line in changes?.flatMap(\.lines) ?? [] { lines.add("diff", line) }
+    }
+    try lines.write()
   }
 
   private func lines(of status: ProposalStatus) -> FieldLines {

@@ -14,7 +14,8 @@ struct Demo: AsyncParsableCommand {
 
       The hub is killed and restarted during the writes. One agent is disconnected, keeps writing and catches up. \
       Another does not respond to a full sync. Three agents write one document, and the hub merges two writes and \
-      refuses a conflict. Workers share tasks while one is killed and one stalls. Agents then \
+      refuses a conflict. A person approves two changes, of which one has gone stale. \
+      Workers share tasks while one is killed and one stalls. Agents then \
       hold a weighted vote, a vote that times out, and a vote on a value that has changed.
 
       Finally, the demo compares every total with the agents' own records of their writes, and exits with 1 if a total \
@@ -72,6 +73,7 @@ struct Demo: AsyncParsableCommand {
       try await DemoWriters(agents: agents, seconds: seconds, folder: folder).run(on: hub, stage, ledger)
       try await DemoUseCases().run(on: try HubClient(hub.url).swarm(), stage, ledger)
       try await DemoDocuments().run(on: hub, stage, ledger)
+      try await DemoApprovals().run(on: hub, stage, ledger)
       try DemoStrategies().run(stage, ledger)
       try await DemoWork().run(on: hub, stage, ledger)
       try await DemoVotes().run(on: hub, stage, ledger)

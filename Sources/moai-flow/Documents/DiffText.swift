@@ -4,7 +4,7 @@ import MoaiFlow
 /// Changes and conflicts of documents, as lines for a terminal.
 enum DiffText {
   /// The most lines that are shown of one value.
-  private static let lineLimit = 40
+  static let lineLimit = 40
 
   /// The lines of a text, made harmless.
   static func lines(of text: String) -> [String] {
@@ -15,10 +15,10 @@ enum DiffText {
     }
   }
 
-  static func lines(of changes: [DocumentChange]) -> [String] {
+  static func lines(of changes: [DocumentChange], lineLimit: Int = lineLimit) -> [String] {
     changes.flatMap { change in
-      let old = lines(of: change.old, isText: change.line != nil, isItems: change.index != nil)
-      let new = lines(of: change.new, isText: change.line != nil, isItems: change.index != nil)
+      let old = lines(of: change.old, isText: change.line != nil, isItems: change.index != nil, lineLimit: lineLimit)
+      let new = lines(of: change.new, isText: change.line != nil, isItems: change.index != nil, lineLimit: lineLimit)
       return (change.place.isEmpty ? [] : [Terminal.dimmed(change.place.harmless)]) + old.map { "- " + $0 }
         + new.map { "+ " + $0 }
     }
@@ -44,7 +44,8 @@ enum DiffText {
       + lines(of: change.value, isText: change.line != nil, isItems: false).map { "  " + $0 }
   }
 
-  private static func lines(of value: StateValue?, isText: Bool, isItems: Bool) -> [String] {
+  private static func lines(of value: StateValue?, isText: Bool, isItems: Bool, lineLimit: Int = lineLimit) -> [String]
+  {
     guard let value else { return [] }
     let all =
       (isText ? value.stringValue.map(lines) : isItems ? value.arrayValue?.map(\.line) : nil) ?? [value.line]

@@ -12,6 +12,9 @@ struct AnswerCommand: SwarmCommand {
       The answer is recorded under your git or login name, or the name given with --agent. Only the first answer counts. The \
       agent is notified immediately.
 
+      If the answer writes a key that the asking agent may not write, the command shows the diff and asks whether to \
+      apply it with your rights. That needs a terminal.
+
       Example:
         moai-flow questions
         moai-flow answer 12 yes
@@ -53,7 +56,11 @@ struct AnswerCommand: SwarmCommand {
       }
       let person =
         try named ?? TargetOptions.personNames.first { $0 == asked?.question.person } ?? target.requiredAgentName()
-      return (try await swarm.questions(of: person).answer(id, loosely: answer), person)
+      let choice = try await swarm.questions.status(of: id).choice(meantBy: answer)
+      var change: ChangePreview?
+      if let asked { change = await swarm.changes(of: asked)?.first { $0.choice == choice } }
+      let hash = try change.flatMap(confirmedHash(of:))
+      return (try await swarm.questions(of: person).answer(id, choice, changeHash: hash), person)
     }
     if output.json { return try output.write(status.json) }
     try Terminal.write("answered \(status.agent)'s question as \(person)")
@@ -64,5 +71,17 @@ struct AnswerCommand: SwarmCommand {
         \(status.end?.reason?.description ?? "")
         """)
     }
+  }
+
+  /// The hash that lends a change this person's rights. Nil if the change does not need them.
+  private func confirmedHash(of change: ChangePreview) throws(Failure) -> String? {
+    guard change.needsPerson, change.applies else { return nil }
+    guard !output.json, Confirmation.canAsk else {
+      throw Failure(
+        .no, "this answer writes with your rights; answer in a terminal or the dashboard, which show the diff")
+    }
+    for line in change.lines { try Terminal.write(line) }
+    guard Confirmation.ask("Apply this change?") else { throw Failure(.no, "the question was not answered") }
+    return change.hash
   }
 }

@@ -87,6 +87,8 @@ struct QuestionsCommand: SwarmCommand {
     commandName: "questions",
     abstract: "List the questions that agents have asked.",
     discussion: """
+      On a terminal, each answer that writes is followed by its diff, and by the reason if it no longer applies.
+
       Piped output has these tab-separated columns: ID, state, asking agent, recipient, question, choices, answer.
 
       Example:
@@ -120,7 +122,14 @@ struct QuestionsCommand: SwarmCommand {
     if output.json { return try output.write(["questions": .array(found.map(\.json))]) }
     if Terminal.isInteractive {
       if found.isEmpty { Terminal.note("There are no questions.") }
-      for line in text(of: found).lines { try Terminal.write(line) }
+      let changes = try await target.readingSwarm { swarm in
+        var changes: [QuestionID: [ChangePreview]] = [:]
+        for question in found { changes[question.id] = await swarm.changes(of: question) }
+        return changes
+      }
+      for question in found {
+        for line in lines(of: question, changes: changes[question.id]) { try Terminal.write(line) }
+      }
       return
     }
     var table = TextTable("QUESTION", "STATE", "FROM", "FOR", "TEXT", "CHOICES", "ANSWER")
@@ -133,17 +142,25 @@ struct QuestionsCommand: SwarmCommand {
     try table.write()
   }
 
-  /// On a terminal nothing of a question is cut: whoever answers has to read all of it.
-  private func text(of questions: [QuestionStatus]) -> Paragraphs {
+  /// Nothing is shortened, because the person must read all of a question to answer it.
+  ///
+  /// - Parameter changes: nil shows the writes as JSON.
+  private func lines(of one: QuestionStatus, changes: [ChangePreview]?) -> [String] {
     var text = Paragraphs(width: Terminal.width)
-    for one in questions {
-      let reader = one.question.person?.description ?? one.question.role
-      text.add("\(Terminal.bold("\(one.id.revision)")) \(one.agent) asks\(reader.map { " \($0.harmless)" } ?? "")")
-      for line in one.question.text.harmless.split(separator: "\n") { text.add(String(line), indentation: 2) }
-      for choice in one.question.choices { text.add("- \(choice.harmless)", indentation: 2) }
-      guard let end = one.end else { continue }
-      text.add(end.state.rawValue + (end.answer.map { ": \($0.harmless)" } ?? ""), indentation: 2)
+    let reader = one.question.person?.description ?? one.question.role
+    text.add("\(Terminal.bold("\(one.id.revision)")) \(one.agent) asks\(reader.map { " \($0.harmless)" } ?? "")")
+    for line in one.question.text.harmless.split(separator: "\n") { text.add(String(line), indentation: 2) }
+    for choice in one.question.choices {
+      text.add("- \(choice.harmless)", indentation: 2)
+      let change = changes?.first { $0.choice?.utf8.elementsEqual(choice.utf8) == true }
+      for line in change?.lines ?? [] { text.addUnbroken(line, indentation: 6) }
+      if change?.keys.isEmpty ?? true, let writes = one.onAnswer[choice] {
+        text.addUnbroken("writes \(JSONWriter.text(writes).harmless)", indentation: 6)
+      }
     }
-    return text
+    guard let end = one.end else { return text.lines }
+    text.add(end.state.rawValue + (end.answer.map { ": \($0.harmless)" } ?? ""), indentation: 2)
+    if let reason = end.reason { text.add("nothing was written: \(reason.description.harmless)", indentation: 2) }
+    return text.lines
   }
 }

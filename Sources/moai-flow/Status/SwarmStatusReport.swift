@@ -74,10 +74,12 @@ struct SwarmStatusReport {
     let questions = overview.questions.map { question in
       // The choices are an agent's text, so they stay out of the command, which a person may paste into a shell.
       let choices = question.question.choices.map { StateValue($0).line }.joined(separator: ", ")
+      let keys = SwarmStatusReport.line(question.writtenKeys.joined(separator: ", "))
+      let writes = keys.isEmpty ? [] : ["    An answer writes \(keys). To see the diff, run 'moai-flow questions'."]
       return [
         "  \(question.agent) asked \(TimeText.relative(question.askedAt)): \(SwarmStatusReport.line(question.question.text))",
         Terminal.dimmed("    moai-flow answer \(question.id.revision) \(choices.isEmpty ? "TEXT" : "CHOICE")"),
-      ] + (choices.isEmpty ? [] : [Terminal.dimmed("    choices: \(choices)")])
+      ] + (choices.isEmpty ? [] : [Terminal.dimmed("    choices: \(choices)")]) + writes
     }
     let failures = overview.failed.map { task in
       let reason = task.reason.map { ": " + SwarmStatusReport.line($0) } ?? ""

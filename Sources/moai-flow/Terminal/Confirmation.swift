@@ -10,9 +10,15 @@ struct Confirmation: ParsableArguments {
   /// - Throws: ``Failure`` if there is nobody to ask.
   func isGiven(for question: String, doing: String) throws(Failure) -> Bool {
     if yes { return true }
-    guard isatty(STDIN_FILENO) == 1, Terminal.isInteractive else {
+    guard Confirmation.canAsk else {
       throw Failure(.usage, "\(doing) cannot be undone; add --yes to confirm")
     }
+    return Confirmation.ask(question)
+  }
+
+  static var canAsk: Bool { isatty(STDIN_FILENO) == 1 && Terminal.isInteractive }
+
+  static func ask(_ question: String) -> Bool {
     print("\(question) [y/N] ", terminator: "")
     fflush(nil)
     return ["y", "yes"].contains(readLine()?.lowercased())

@@ -8,6 +8,11 @@ struct Paragraphs {
     self.width = width
   }
 
+  /// Adds a line that must keep its spacing, such as a line of a diff.
+  mutating func addUnbroken(_ line: String, indentation: Int) {
+    lines.append(String(repeating: " ", count: indentation) + line)
+  }
+
   mutating func add(_ text: String, indentation: Int = 0, isDim: Bool = false) {
     let margin = String(repeating: " ", count: indentation)
     var line = margin
