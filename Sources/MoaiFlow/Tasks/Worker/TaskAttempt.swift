@@ -49,7 +49,10 @@ struct TaskAttempt: Sendable {
     let ended = Waiter()
     // A child task would let a handler that ignores cancellation block the worker forever.
     let running = Task {
-      do { events.continuation.yield(.handlerEnded(.success(try await handler(lease)))) } catch {
+      do {
+        let result = try await CopyCaller.runAsHandler { try await handler(lease) }
+        events.continuation.yield(.handlerEnded(.success(result)))
+      } catch {
         events.continuation.yield(.handlerEnded(.failure(error)))
       }
       ended.end(.woken)

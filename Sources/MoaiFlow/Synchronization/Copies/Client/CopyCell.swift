@@ -18,6 +18,7 @@ final class CopyCell: Sendable {
     fileprivate var observer: (@Sendable () -> Void)?
   }
 
+  let rejections = Mutex(RejectionRouter())
   private let state: Mutex<CopyState>
   private let published = Mutex(View())
 
@@ -57,6 +58,8 @@ final class CopyCell: Sendable {
       defer { EditNesting.leave() }
       let phase = view.phase
       guard case .open = phase else { throw phase.failure ?? .closed }
+      let next = state.value.lastNumber + 1
+      defer { if state.value.lastNumber >= next { rejections.withLock { $0.noteEdit(next, by: .current) } } }
       return try body(&state)
     }
   }

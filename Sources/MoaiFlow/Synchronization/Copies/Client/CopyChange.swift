@@ -57,13 +57,11 @@ public struct CopyChanges: AsyncSequence, Sendable {
   }
 }
 
-/// The losses, rejections and changes that a copy reports to its program.
+/// The losses and changes that a copy reports to its program.
 struct CopyReports {
   private static let lossLimit = 100
 
   private(set) var lost: [LostEdit] = []
-  /// The first rejection since the last flush.
-  private var rejection: (any Error)?
   /// A reader that leaves its loop does not unsubscribe.
   private var readers: [WeakReference<Mailbox<CopyChange>>] = []
 
@@ -75,23 +73,11 @@ struct CopyReports {
     readers = readers.filter { $0.object != nil } + [reader]
   }
 
-  mutating func note(_ change: CopyChange, rejecting edits: [CopyValue.Edit], of key: StateKey) {
+  mutating func note(_ change: CopyChange) {
     if !change.lost.isEmpty { lost = (lost + change.lost).suffix(CopyReports.lossLimit) }
-    for edit in edits {
-      if var earlier = rejection as? RejectedEdits {
-        earlier.count += 1
-        rejection = earlier
-      } else if rejection == nil, case .state(let reason)? = change.rejection, !edit.operations.isEmpty {
-        rejection = RejectedEdits(key: key, operations: edit.operations, reason: .state(reason))
-      } else {
-        rejection = rejection ?? change.rejection.map(SwarmError.refused)
-      }
-    }
     guard change.isOwn || !change.patch.isEmpty || !change.lost.isEmpty else { return }
     readers.removeAll { $0.object?.put(change) != true }
   }
-
-  mutating func throwRejection() throws { if let rejection = rejection.take() { throw rejection } }
 
   mutating func end(_ error: SwarmError?) {
     for reader in exchange(&readers, with: []) { reader.object?.end(error) }

@@ -40,7 +40,7 @@ extension CopyLink {
       guard isHarmless, member.state.value.pending.isEmpty else { throw error }
     }
     await stop(id, .closed)?.value
-    try member.reports.throwRejection()
+    if let rejection = member.cell.rejections.withLock({ $0.takeForClose(by: .current) }) { throw rejection }
   }
 
   /// Closes a copy that the program has dropped.

@@ -140,8 +140,7 @@ extension CopyLink {
     change.lost = update.lost
     change.combined = update.combined
     change.rejection = rejected.isEmpty ? nil : update.rejection?.refusal
-    member.reports.note(change, rejecting: rejected, of: member.state.key)
-    member.settleTickets(rejected: rejected, for: change.rejection)
+    member.report(change, rejecting: rejected)
     schedule(id)
   }
 
@@ -248,8 +247,7 @@ extension CopyLink {
       case .rejected(let edit, let refusal):
         guard let cursor = member.state.cursor else { break }
         let change = CopyChange(patch: [], cursor: cursor, isOwn: true, rejection: refusal)
-        member.reports.note(change, rejecting: [edit], of: member.state.key)
-        member.settleTickets(rejected: [edit], for: refusal)
+        member.report(change, rejecting: [edit])
       }
     }
     return true

@@ -1,4 +1,5 @@
 package import MoaiCRDT
+import Synchronization
 
 /// Connects all copies that one client has in a swarm, through one stream and one loop of requests.
 package actor CopyLink {
@@ -92,8 +93,11 @@ package actor CopyLink {
 
   func flush(_ id: ReplicaID) async throws {
     let member = try member(id)
+    let caller = CopyCaller.current
+    member.cell.rejections.withLock { $0.beginFlush(by: caller) }
+    defer { member.cell.rejections.withLock { $0.endFlush(by: caller) } }
     try await synchronize(member)
-    try member.reports.throwRejection()
+    if let rejection = member.cell.rejections.withLock({ $0.takeForFlush(by: caller) }) { throw rejection }
   }
 
   /// Subscribes to a copy's changes.
