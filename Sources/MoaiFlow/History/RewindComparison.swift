@@ -39,12 +39,15 @@ struct RewindComparison {
     return KeyRewind(key: key, expected: current.touchedAt, reach: reach, effect: effect)
   }
 
-  /// How the wanted value breaks the key's schema. A value that stays as it is breaks nothing.
+  /// How the wanted value breaks the key's schema or unique keys. A value that stays as it is breaks nothing.
   func violations(of key: StateKey, as wanted: KeyRecord?) -> [SchemaViolation] {
-    guard let schema = now.settings.settings.policy(for: key)?.schema, let wanted, !wanted.isDeleted else { return [] }
+    guard let policy = now.settings.settings.policy(for: key), policy.needsRehearsal, let wanted, !wanted.isDeleted
+    else { return [] }
     let value = wanted.view(now.agents)
     let current = now.state.liveSlot(of: key).map { now.state.keys[$0].record.view(now.agents) }
-    return value == current ? [] : schema.violations(of: value)
+    guard value != current else { return [] }
+    if let repeated = policy.merge.repeatedKey(in: value, replacing: current) { return [repeated] }
+    return policy.schema?.violations(of: value, besideValid: .none, replacing: { current }) ?? []
   }
 
   private func effect(from current: KeyRecord, to target: KeyRecord) throws(RewindReport.Obstacle) -> KeyRewind.Effect {

@@ -273,6 +273,7 @@ extension SwarmMachine {
         }
         keyWrite = ready
       }
+      if isDeferred { try core.requireUniqueKeys(in: keyWrite) }
       operations += keyWrite.operationCount
       guard operations <= StatePlanner.operationLimit else {
         throw .invalid(field: field, "one request can have at most \(StatePlanner.operationLimit) operations; split it")

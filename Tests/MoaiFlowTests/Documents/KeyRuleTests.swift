@@ -38,6 +38,26 @@ import Testing
     try await doc.ann.put([["topic": "a"], ["topic": "b"]], field: "items", in: "doc")
   }
 
+  @Test("§4.19 neither a map copy, a plain write that waits, nor a rewind repeats a key")
+  func uniqueKeysWithoutRehearsal() async throws {
+    let twice: StateValue = [["topic": "a"], ["topic": "a", "n": 2]]
+    let doc = try await bench(["items": twice], rules: ["/items": .key("topic")])
+    let repair = try await doc.ann.merge("doc", ["items": [["topic": "a"]]], base: doc.first)
+    let rewind = try await doc.ann.rewind(RewindRequest(.revision(.revision(repair.revision))))
+    #expect(rewind.blocked.flatMap(\.violations).map(\.rule) == ["key"])
+
+    let write = WriteRequest(try StateKey("doc"), .value(["items": twice]))
+    let desk = try await doc.swarm.join(as: "ann").questions
+    #expect(
+      await broken { _ = try await desk.ask(Question("Add?", choices: ["yes", "no"]), onAnswer: ["yes": [write]]) }
+        == ["key"])
+
+    let copy = try await doc.ben.copy(of: "doc", as: [UTF8String: StateValue].self)
+    try await copy.edit { $0["items"] = twice }
+    await #expect(throws: RejectedEdits.self) { try await copy.close() }
+    #expect(try await doc.value == ["items": [["topic": "a"]]])
+  }
+
   @Test("§4.19 a list that already repeats a key stays editable")
   func oldDuplicates() async throws {
     let doc = try await bench(["items": [["topic": "a"], ["topic": "a"]]], rules: ["/items": .key("topic")])

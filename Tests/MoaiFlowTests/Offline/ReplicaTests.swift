@@ -357,6 +357,17 @@ import Testing
     #expect(try await swarm.value("c") == 2)
   }
 
+  @Test("§4.19 a replica refuses an edit that repeats the key of a list's item")
+  func uniqueKeys() async throws {
+    let bench = try await ReplicaBench()
+    let swarm = try await bench.swarmBench.open()
+    _ = try await swarm.setPolicy(KeyPolicy(pattern: GlobPattern("doc"), merge: try MergeRules(["/items": .key("n")])))
+    let alice = try await bench.replica("alice", in: InMemoryReplicaStore())
+    try await alice.exchange(with: swarm)
+    try await alice.put([["n": 1]], field: "items", in: "doc")
+    await #expect(throws: ReplicaError.self) { try await alice.put([["n": 1], ["n": 1]], field: "items", in: "doc") }
+  }
+
   @Test("§4.6 spending offline needs a right that was reserved; without one it fails at once")
   func rights() async throws {
     let bench = try await ReplicaBench()

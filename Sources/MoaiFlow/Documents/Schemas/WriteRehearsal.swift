@@ -92,8 +92,8 @@ struct WriteRehearsal: Sendable {
       if !violations.isEmpty { result.refusal = .schemaViolation(effect.key, violations) }
       guard result.refusal == nil, policy.merge.hasKeyedLists else { continue }
       result.duplicate = await MergeLane.run(bytes: effect.bytes) {
-        policy.merge.addedDuplicate(in: value, since: effect.before?.view(agents)).map {
-          .schemaViolation(effect.key, [SchemaViolation($0)])
+        policy.merge.repeatedKey(in: value, replacing: effect.before?.view(agents)).map {
+          .schemaViolation(effect.key, [$0])
         }
       }
       result.refusal = result.duplicate
@@ -117,14 +117,6 @@ struct WriteRehearsal: Sendable {
         key: key, before: table.liveSlot(of: key).map { table.keys[$0].record }, after: after?.view(agents),
         bytes: after?.viewSize ?? 0)
     }
-  }
-}
-
-extension SchemaViolation {
-  fileprivate init(_ duplicate: MergeRules.Duplicate) {
-    self.init(
-      path: duplicate.list, rule: "key",
-      "must have only one item whose \(duplicate.field) is \(duplicate.id.excerpt)")
   }
 }
 

@@ -92,6 +92,9 @@ struct ReplicaPlanner {
       key: request.key, content: content, declaredType: view.type == nil ? request.type : nil,
       strategy: view.type == nil ? request.strategy : nil)
     try checkRights(write, policy)
+    if let refusal = policy?.merge.refusal(of: write, replacing: { view.reading()?.value }) {
+      throw .invalid(field: field, refusal.description)
+    }
     return write
   }
 

@@ -52,7 +52,12 @@ extension Swarm {
       var deltas: [ReplicaDelta] = []
       for edit in edits {
         guard let delta = machine.delta(for: edit, of: copy, to: key) else { break }
-        do throws(SwarmError) { try machine.check(delta, valueLimits: limits) } catch { return (deltas, error) }
+        do throws(SwarmError) {
+          try machine.check(delta, valueLimits: limits)
+          for write in delta.writes { try machine.core.requireUniqueKeys(in: write) }
+        } catch {
+          return (deltas, error)
+        }
         deltas.append(delta)
       }
       return (deltas, nil)
