@@ -28,6 +28,16 @@ import Testing
     #expect(outcome.value == removed)
   }
 
+  @Test("§3.12 an ID stays if each side removes another of its two items")
+  func removedDuplicates() {
+    let first: StateValue = ["id": 1, "by": "ann"]
+    let second: StateValue = ["id": 1, "by": "ben"]
+    let other: StateValue = ["id": 2]
+    let outcome = DocumentMerge(prefer: .written)
+      .merge(base: [first, other, second], stored: [first, other], written: [other, second])
+    #expect(outcome.value == [other, second] && outcome.dropped.count == 1)
+  }
+
   @Test("§3.12 a list keeps an item whose move has lost a conflict")
   func movedItem() {
     let outcome = DocumentMerge(prefer: .stored)

@@ -57,7 +57,20 @@ extension Merger {
     guard lists.all.joined().allSatisfy({ $0.objectValue?[field] != nil }) else { return false }
     // Without a rule, an `id` that the base already repeats is not a key, as in a list of events.
     if case .key? = rule { return true }
-    return !countsRepeats && lists.base.count > 1 && lists.base.itemIDs(in: field) != nil
+    guard lists.base.itemIDs(in: field) != nil else { return keepDifferentDuplicates(lists, by: field) }
+    return !countsRepeats && lists.base.count > 1
+  }
+
+  /// Whether both sides have made the IDs unique, and have kept different items of one ID. A merge would keep neither.
+  private func keepDifferentDuplicates(_ lists: Sides<[StateValue]>, by field: UTF8String) -> Bool {
+    guard let storedIDs = lists.stored.itemIDs(in: field), let writtenIDs = lists.written.itemIDs(in: field) else {
+      return false
+    }
+    let stored = Dictionary(uniqueKeysWithValues: zip(storedIDs, lists.stored))
+    let old = Set(lists.base)
+    return zip(writtenIDs, lists.written).contains { id, item in
+      stored[id].map { $0 != item && old.contains($0) && old.contains(item) } ?? false
+    }
   }
 
   /// Makes one conflict of everything between the lists' common ends.
