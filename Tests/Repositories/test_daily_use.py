@@ -327,6 +327,17 @@ class Tools(DailyUseTest):
         self.ok("stop")
         self.assertEqual(poll(notices), [notice])
 
+    @pytest.mark.slow
+    def test_a_notice_says_that_an_idle_agents_session_has_ended(self):
+        self.ann.call("catch_up")
+        self.ok("agents", "register", "dan", "--interval", "1h")
+        url = self.ok("open", "--print").strip() + "v1/swarms/default/agents/dan/presence"
+        with urllib.request.urlopen(urllib.request.Request(url, headers={"Accept": "text/event-stream"})) as stream:
+            stream.readline()
+        (notice,) = poll(
+            lambda: [item for item in self.ann.call("catch_up")["items"] if item["kind"] == "agent"], timeout=90)
+        self.assertIn("its session has ended", notice["reason"])
+
     def test_votes_have_options_and_reasons(self):
         for agent in (self.ann, self.ben):
             agent.call("catch_up")

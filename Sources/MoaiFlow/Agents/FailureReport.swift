@@ -30,6 +30,12 @@ struct FailureReport: Sendable {
   /// The reserved files and names.
   let reservations: [String]
 
+  /// A named agent stays registered between its sessions, so it also counts as failed after a normal end.
+  var reason: String {
+    cause == .disconnected && tasks.isEmpty && reservations.isEmpty
+      ? "its session has ended, and it held no task or reservation" : cause.description
+  }
+
   /// The length of each list.
   private static let limit = 10
 

@@ -127,7 +127,7 @@ extension CatchUpItem {
     fields.add("agent_id", .string(agent.name))
     fields.add("change", text: kind.rawValue)
     if let report = record.report {
-      fields.add("reason", text: report.cause.description)
+      fields.add("reason", text: report.reason)
       let freed = report.tasks.compactMap(tasks.summary).map(TaskSummary.form.json)
       if !freed.isEmpty { fields.add("freed_tasks", brief: .array(freed)) }
       if !report.reservations.isEmpty {

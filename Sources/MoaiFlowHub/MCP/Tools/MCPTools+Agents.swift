@@ -39,7 +39,7 @@ extension MCPTool {
       handler: { try await $0.waitForEvents() }),
     MCPTool(
       name: "agents_list",
-      description: "List the agents, with their health, capabilities and tasks.",
+      description: "List the agents, with their health, capabilities and tasks. Failed means offline.",
       method: .get, path: "agents", effect: .reads, arguments: paging,
       list: List(field: "agents", rest: .after("agent_id"))),
   ]
