@@ -15,12 +15,12 @@ import Testing
     "state_sync": ["all", "quorum", "strategy"], "memory_store": ["persistent"],
     "propose": ["f", "fallback", "participation"],
     "vote": ["signature"], "send_message": ["reply_within_ms", "routed"], "read_inbox": ["reply_to"],
-    "task_claim": ["separate_files"], "reserve": ["scope"],
+    "task_claim": ["separate_files"], "reserve": ["scope"], "task_complete": ["checks"],
   ]
   /// Arguments that a tool's handler uses itself.
   private static let handled: [String: Set<String>] = [
     "task_claim": ["task"], "task_complete": ["next"], "task_list": ["brief", "task"],
-    "state_get": ["field", "schema", "start"], "state_update": ["conflict_id", "settle"],
+    "state_get": ["field", "schema", "start"], "state_update": ["conflict_id", "settle", "writes"],
     "read_inbox": ["ack", "after", "show"],
   ]
 

@@ -14,7 +14,7 @@ extension MCPTool {
       method: .get, path: "state/{state_key}", effect: .reads,
       arguments: [
         stateKey, text("path").keepingEmpty, text("section"), number("start", about: "The first line or item to read."),
-        text("field").keepingEmpty, revision("at", about: "Read the value as it was at this revision."),
+        text("field").keepingEmpty, revision("at", about: "Read the value at this revision."),
         flag("schema", about: "Read the key's JSON Schema instead."),
       ], isCore: true, alwaysReturned: ["state_key"],
       handler: { try await $0.getState() }),
@@ -58,14 +58,14 @@ extension MCPTool {
         writes(
           "writes",
           about: """
-            Instead of state_key, for several keys, all or none: {state_key, ops or value, base}. To require that a \
-            part you read is unchanged, add {state_key, path, check: its base}.
+            Several keys, all or none: {state_key, ops or value, base}. Add {state_key, path, check: base} to \
+            require a part unchanged.
             """), number("conflict_id"),
         text("settle", ["stored", "written", "discard"])
-          .described(as: "With conflict_id, instead of ops: applies a refused write, with this side winning."),
+          .described(as: "With conflict_id: applies a refused write, with this side winning."),
         revision("if_revision", about: "Write only if the key is still at this revision."), whileHoldingTask,
       ], whole: "the value was updated; state_get shows it in full", isCore: true,
-      alwaysReturned: ["revision", "cursor"], handler: { try await $0.updateState() }),
+      handler: { try await $0.updateState() }),
     MCPTool(
       name: "state_delete",
       description: "Delete a shared value. The call fails if the value has changed since you read it.",

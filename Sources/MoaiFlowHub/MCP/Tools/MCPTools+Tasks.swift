@@ -44,12 +44,12 @@ extension MCPTool {
       name: "task_claim",
       description: """
         Claim the next available task, so that no other agent works on it. The result has the task, notes from earlier \
-        attempts, and a handle that you need for task_complete. If no task is available, the result says why.
+        attempts, and a handle for task_complete. If there is no task, it says why.
         """,
       method: .post, path: "tasks/claim", effect: .adds,
       arguments: [
         number("count", about: "How many tasks to claim. Default: 1."),
-        text("task", about: "The number of a specific task to claim."),
+        text("task", about: "The number of a specific task."),
         number("lease_ms", about: "You lose the task if you call no tool for this long. Default: 600000 ms."),
         waitTime(for: "a task"),
       ],
@@ -59,16 +59,16 @@ extension MCPTool {
     MCPTool(
       name: "task_complete",
       description: """
-        Mark a task that you claimed as completed, and save its result. If you no longer hold the task, the call fails \
+        Complete a task that you claimed, and save its result. If you no longer hold it, the call fails \
         with lease_lost and saves nothing.
         """,
       method: .post, path: "tasks/{task}/complete", effect: .replaces,
       arguments: [
         taskToken, any("result"),
-        writes("writes", about: "As in state_update. Applied together with the completion."),
+        writes("writes", about: "As in state_update. Applied with the completion."),
         flag("next", about: "Also claim the next task."),
         list("messages", ["type": "object", "description": "{to, body}"], JSONSchema.message)
-          .described(as: "Messages to send together with the completion."),
+          .described(as: "Sent with the completion."),
       ], whole: "everything is done; task_list shows the full task, and state_list the written keys",
       isCore: true, editEffect: .endsTask,
       handler: { try await $0.completeTask() }),
