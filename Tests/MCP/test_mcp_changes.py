@@ -78,7 +78,7 @@ def test_a_checked_key_can_be_replaced_or_deleted(agents):
 def test_a_completion_takes_checks_and_returns_bases(agents):
     ann, ben = agents
     ann("task_add", payload="book")
-    token = ann("task_claim")["tasks"][0]["handle"]
+    token = ann("task_claim")["tasks"][0]["lease"]["token"]
     stale = ann.booking("1A", "ann")
     ben("state_update", writes=ben.booking("1A", "ben"))
     assert "still yours" in ann.refused("task_complete", token=token, writes=stale)
@@ -92,7 +92,8 @@ def test_voters_see_the_diff_and_the_author_learns_why_it_did_not_apply(agents):
     ann("vote", proposal=proposal, vote="for", reason="window")
     [listed] = ben("proposals_list")["proposals"]
     assert listed["votes"] == [{"agent_id": "ann", "vote": "for", "reason": "window"}]
-    assert listed["changes"][0]["keys"][0] == {"state_key": "seats", "diff": [{"path": "/1A", "old": None, "new": "ann"}]}
+    seats = listed["changes"][0]["keys"][0]
+    assert seats == {"state_key": "seats", "diff": [{"path": "/1A", "old": None, "new": "ann"}]}
     ben("state_update", writes=ben.booking("1A", "ben"))
     assert ben("proposals_list")["proposals"][0]["changes"][0]["applies"] is False
     assert "/1A has changed" in ben("vote", proposal=proposal, vote="for")["reason"]

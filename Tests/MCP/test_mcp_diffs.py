@@ -73,17 +73,26 @@ def test_all_four_tools_show_the_changed_phrase_with_its_author(team, tool):
     assert "delta" not in shown[1] and "delta" in shown[2]
 
 
-def test_changes_to_the_readers_parts_come_first_and_moves_are_short(team):
+def test_changes_are_in_order_and_moves_are_short(team):
     ann, bob, cid = team
     bob("state_set", state_key="doc", value={"todos": [{"id": 1, "title": "a"}], "text": TEXT})
     ann("state_get", state_key="doc")
     edit(ann, {"op": "append", "path": "/todos", "value": {"id": 2, "title": "b"}})
     edit(bob, {"op": "move", "path": "/text", "section": "Rollback", "before": "Deploy"})
     edit(cid, {"op": "set", "path": "/todos/id=2/title", "old": "b", "value": "c"})
-    first, *rest = edit(ann, {"op": "increment", "path": "/n"})["diff"]
-    assert first == {"agent_id": "cid", "path": "/todos/id=2/title", "old": "b", "new": "c", "was_yours": True}
+    *rest, last = edit(ann, {"op": "increment", "path": "/n"})["diff"]
+    assert last == {"agent_id": "cid", "path": "/todos/id=2/title", "old": "b", "new": "c", "was_yours": True}
     assert [(change["agent_id"], "moved" in change) for change in rest] == [("bob", True)]
     assert len(json.dumps(rest)) < 400
+
+
+def test_a_wait_does_not_show_an_agent_its_own_list_of_writes(team):
+    ann, bob, _ = team
+    start = ann("state_set", state_key="doc", value={"log": []})["cursor"]
+    ann("state_update", writes=[{"state_key": "doc", "ops": [{"op": "append", "path": "/log", "value": "mine"}]}])
+    edit(bob, {"op": "append", "path": "/log", "value": "theirs"})
+    (event,) = ann("wait", since=start, key="doc")["events"]
+    assert [change["new"] for change in event["diff"]] == [["theirs"]]
 
 
 def test_a_diff_is_repeated_until_its_handle_is_passed(team):

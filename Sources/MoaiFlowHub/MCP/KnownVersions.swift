@@ -34,6 +34,8 @@ final class KnownVersions: Sendable {
     var unconfirmed: [Delivery] = []
     /// Its last writes whose responses had a complete diff.
     var writes: [Revision] = []
+    /// Its last writes in a list of `writes`, whose responses have no diff.
+    var listedWrites: [Revision] = []
     /// The diff of its last write. A retry of that write must get it again.
     var lastDiff: (start: Revision, end: Revision, isFromWholeValue: Bool)?
   }
@@ -46,6 +48,7 @@ final class KnownVersions: Sendable {
   /// The entries in each generation of a cache.
   private static let generationLimit = 16_384
   private static let writeLimit = 4
+  private static let listedWriteLimit = 32
 
   private let records = Mutex(GenerationalCache<Reader, Record>(generationCost: KnownVersions.generationLimit))
   /// The keys that each response has left unconfirmed.
@@ -59,6 +62,10 @@ final class KnownVersions: Sendable {
       record.unconfirmed.removeAll { $0.revision <= revision }
       if isWrite { record.writes = record.writes.suffix(KnownVersions.writeLimit - 1) + [revision] }
     }
+  }
+
+  func noteListedWrite(at revision: Revision, by reader: Reader) {
+    update(reader) { $0.listedWrites = $0.listedWrites.suffix(KnownVersions.listedWriteLimit - 1) + [revision] }
   }
 
   func noteDiff(from start: Revision, to end: Revision, isFromWholeValue: Bool, sentTo reader: Reader) {

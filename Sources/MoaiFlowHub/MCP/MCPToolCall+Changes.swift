@@ -14,7 +14,12 @@ extension MCPToolCall {
     request.derivedFrom = JSONWriter.bytes(.object(arguments)).stableHash
     try await prepareWrites()
     request.body = .object(arguments.setting("agent_id", to: .string(agent.name)))
-    return try await backend.send(request).removing("repeated")
+    let response = try await backend.send(request)
+    noteListedWrites(in: response)
+    // The tool's released output schema requires these two fields.
+    let first = response["keys"]?.arrayValue?.first
+    return response.removing("repeated").setting("state_key", to: first?["state_key"] ?? "")
+      .setting("version", to: first?["version"] ?? 0)
   }
 
   /// Makes the argument `writes` merge wherever it can, and protects the plain writes against lost updates.

@@ -46,6 +46,19 @@ extension MCPToolCall {
     if let origin, origin.isWhole { backend.knownVersions.note(origin.revision, knownTo: reader) }
   }
 
+  /// Notes the results of a list of writes, so that `wait` and `catch_up` do not show the agent its own changes.
+  func noteListedWrites(in response: StateObject) {
+    guard backend.conversation.id != nil else { return }
+    // The merge made something else of a guessed part than its author wrote.
+    for result in response["keys"]?.arrayValue ?? [] where result["changed"] == true && result["combined_count"] == nil
+    {
+      guard let key = result["state_key"]?.stringValue.flatMap({ try? StateKey($0) }),
+        let revision = result["revision"]?.intValue
+      else { continue }
+      backend.knownVersions.noteListedWrite(at: revision, by: reader(of: key))
+    }
+  }
+
   func addingDiffs(to content: StateObject) async -> StateObject {
     guard let diffSource else { return content }
     let limit = budget.isDefault ? max(budget.bytes, MCPTool.defaultBytes) : budget.bytes
@@ -117,9 +130,10 @@ extension MCPToolCall {
     // Agents alternate between `wait` and `catch_up`, so neither repeats a diff from the other. A retry gets it again.
     let repeats = tool.name == "state_changes" || record.unconfirmed.contains { $0.tool == tool.name }
     let earlier = repeats ? [] : record.unconfirmed
+    let own = tool.name == "state_changes" ? [] : Set(record.listedWrites)
     var shown = item
     if let start = earlier.last?.revision ?? record.known ?? since,
-      let diff = await backend.swarm.diff(of: key, from: min(start, end), to: end, for: agent)
+      let diff = await backend.swarm.diff(of: key, from: min(start, end), to: end, for: agent, skipping: own)
     {
       var bare = replacesValue ? item.removing("delta").removing("delta_preview").removing("delta_bytes") : item
       if let preview = item["value_preview"]?.stringValue {
@@ -166,14 +180,17 @@ extension MCPToolCall {
       return complete.setting("diff_base", to: StateValue(base))
     }
     var room = min(room - diffFrameBytes, incompleteDiffBytes)
-    var shown: [StateValue] = []
-    for change in diff.changes {
-      let item = json(of: change, newBytes: reminderBytes)
+    // Changes to the reader's own parts get the room first.
+    let own = items.indices.filter { diff.changes[$0].touchesReader }
+    var selected: [Int: StateValue] = [:]
+    for index in own + items.indices.filter({ !diff.changes[$0].touchesReader }) {
+      let item = json(of: diff.changes[index], newBytes: reminderBytes)
       room -= item.encodedSize + 1
       guard room >= 0 else { break }
-      shown.append(item)
+      selected[index] = item
     }
-    let wholeCount = zip(shown, items).count { $0 == $1 }
+    let shown = selected.sorted { $0.key < $1.key }.map(\.value)
+    let wholeCount = selected.count { $0.value == items[$0.key] }
     return object.setting("diff", to: .array(shown)).setting("diff_left_out", to: StateValue(items.count - wholeCount))
   }
 

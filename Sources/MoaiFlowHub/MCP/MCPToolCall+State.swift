@@ -142,7 +142,7 @@ extension MCPToolCall {
     }
     if failure.code == "check_failed" {
       var explained = failure
-      explained.detail += ". Read it again, and decide whether your change still applies"
+      explained.detail += ". Nothing was written. Read it again, and decide whether your change still applies"
       return explained
     }
     guard failure.code == "condition_failed" else { return failure }

@@ -65,6 +65,7 @@ extension MCPToolCall {
       }
       throw failure
     }
+    noteListedWrites(in: response)
     guard claimsNext, let next = try? await claim(["tasks", "claim"], lease: nil) else { return response }
     return response.setting("next", to: .object(await addingPlans(to: next)))
   }

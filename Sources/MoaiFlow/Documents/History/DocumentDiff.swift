@@ -10,7 +10,7 @@ package struct DocumentDiff: Sendable {
     package let touchesReader: Bool
   }
 
-  /// Changes to the reader's own parts come first. The others are in the order in which they were made.
+  /// In the order in which they were made, because a later change can replace an earlier one.
   package let changes: [Change]
   /// Names the last version, for edits of its parts only.
   package let base: DocumentBase
@@ -190,6 +190,6 @@ private struct DiffWork: Sendable {
       for link in run.links { note(link.write?.patch ?? .unchanged, by: link.author) }
       value = new
     }
-    return (changes.filter(\.touchesReader) + changes.filter { !$0.touchesReader }, value)
+    return (changes, value)
   }
 }
