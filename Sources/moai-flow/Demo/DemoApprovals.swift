@@ -20,7 +20,7 @@ struct DemoApprovals {
       let question = Question("Pay the \(invoice)?", choices: ["yes", "no"])
       questions.append(try await ada.questions.ask(question, onAnswer: ["yes": payment]).id)
     }
-    stage.line("ada", "asks whether to pay the rent (900) and the paper (10)")
+    stage.line("ada", "asks to pay the rent (900) and the paper (10)")
     try await swarm.join(as: "bob").state.edit(
       Self.key, [.append("new supplier", to: "/notes"), .set("/paper/amount", to: 9_000, old: 10)])
     stage.line("bob", "adds a note, and raises the paper to 9000")

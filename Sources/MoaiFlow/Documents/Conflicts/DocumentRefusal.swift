@@ -55,8 +55,8 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
       "\(key): the key has concurrent values (siblings); read it, and set the value that you want with that base"
     case .unknownPath(let key, let path): path.isRoot ? "there is no key \(key)" : "\(key): there is nothing at \(path)"
     case .checkFailed(let key, let path) where path.isRoot:
-      "\(key) has changed since it was read, so nothing was written; if it changes often, check only a path in it"
-    case .checkFailed(let key, let path): "\(key): \(path) has changed since it was read, so nothing was written"
+      "\(key) has changed since it was read; if it changes often, check only a path in it"
+    case .checkFailed(let key, let path): "\(key): \(path) has changed since it was read"
     }
   }
 

@@ -51,7 +51,7 @@ class _Addition:
 
 @dataclass(frozen=True)
 class _Placeholder:
-    """Stands in for an absent part, and is not written unless it has changed."""
+    """The initial value of an absent part. It is not written unless it has changed."""
 
     path: _Path
     container: JSON
