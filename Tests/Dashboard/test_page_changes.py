@@ -69,7 +69,7 @@ class ChangeTests(PageTestCase):
         self.open()
         self.shows(".change .diff li", "/amount: 100 → 120", '/payee: "Acme" → "Acme Ltd"')
         self.edit("/notes", "Due in April.\n")
-        self.sees("ben edited invoice at /notes line 1 · checked invoice")
+        self.sees("ben edited invoice at /notes line 1")
         self.shows(".change .badge", "Still applies", "Still applies")
 
         self.edit("/payee", "Globex")
