@@ -206,7 +206,7 @@ struct HubSwarmTests {
         }
       }
     }
-    #expect(bodies == 58)
+    #expect(bodies == 59)
   }
 
   @Test("the document says which query parameters are integers, true or false, or one of some words")

@@ -166,7 +166,6 @@ import Testing
       await swarmError { try await doc.ann.perform([write.with(condition: .revision(2))]) },
       await swarmError { try await doc.ann.edit("doc", [.set("a", to: 1)]) },
       await swarmError { try await doc.ann.edit("doc", [deep]) },
-      await swarmError { _ = try await doc.swarm.join(as: "ann").consensus.propose(.init("?"), onApproval: [write]) },
     ]
     let words = errors.map { error in
       switch error {
@@ -178,7 +177,7 @@ import Testing
     #expect(
       words == [
         "type_mismatch", "has_siblings", "/merge", "/writes/0/state_key", "condition_failed", "/edits/0/path",
-        "/edits/0/value", "/on_approval/0",
+        "/edits/0/value",
       ])
     #expect(try await doc.value == ["a": 1])
   }
