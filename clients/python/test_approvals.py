@@ -15,6 +15,7 @@ def approve(tx: Transaction) -> int:
 class ApprovalTests(SharedHubTests):
     def setUp(self) -> None:
         super().setUp()
+        self.person = self.swarm.join("pat")
         self.bob.register()
         self.bob.state.merge("invoice", {"amount": 10, "approved": False, "notes": []})
         self.change = self.alice.state.prepare(approve)
@@ -40,18 +41,18 @@ class ApprovalTests(SharedHubTests):
         (pending,) = self.swarm.question_changes(question)
         self.assertEqual((pending.choice, pending.applies), ("yes", False))
         self.assertIn("invoice", pending.reason)
-        self.assertFalse(self.bob.answer_question(question, "yes")["applied"])
+        self.assertFalse(self.person.answer_question(question, "yes")["applied"])
         self.assertFalse(self.swarm.state.value("invoice", path="/approved"))
         self.assertRaisesRegex(HubError, "check_failed", self.ask)
 
     def test_only_an_answer_with_the_hash_lends_the_rights_of_the_person(self) -> None:
-        self.swarm.set_policy({"pattern": "invoice", "writers": ["bob"]})
-        self.assertFalse(self.bob.answer_question(self.ask(), "yes")["applied"])
+        self.swarm.set_policy({"pattern": "invoice", "writers": ["pat"]})
+        self.assertFalse(self.person.answer_question(self.ask(), "yes")["applied"])
         question = self.ask()
         (pending,) = self.swarm.question_changes(question)
         self.assertTrue(pending.needs_person)
-        self.assertRaisesRegex(HubError, "422", self.bob.answer_question, question, "yes", change_hash="0" * 16)
-        self.assertTrue(self.bob.answer_question(question, "yes", change_hash=pending.hash)["applied"])
+        self.assertRaisesRegex(HubError, "422", self.person.answer_question, question, "yes", change_hash="0" * 16)
+        self.assertTrue(self.person.answer_question(question, "yes", change_hash=pending.hash)["applied"])
         self.assertTrue(self.swarm.state.value("invoice", path="/approved"))
 
     def test_a_list_can_have_document_writes_and_readings(self) -> None:
@@ -59,7 +60,7 @@ class ApprovalTests(SharedHubTests):
         write = DocumentWrite.merge("invoice", reading.value | {"approved": True}, base=reading)
         items = [write, self.alice.state.read("invoice", path="/amount")]
         question = self.alice.ask_person("Pay it?", choices=["yes", "no"], on_answer={"yes": items})["id"]
-        self.assertTrue(self.bob.answer_question(question, "yes")["applied"])
+        self.assertTrue(self.person.answer_question(question, "yes")["applied"])
 
     def test_a_batch_commits_a_prepared_change(self) -> None:
         self.alice.state.batch(self.change.writes, checks=self.change.checks)
