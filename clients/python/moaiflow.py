@@ -988,7 +988,7 @@ class Overview(TypedDict):
     next: list[TaskSummary]
     open_questions: int
     plans: list[PlanProgress]
-    questions: list[dict[str, Any]]
+    questions: list[Question]
     revision: int
     stuck: int
     working: list[TaskSummary]
@@ -6908,6 +6908,10 @@ class _LiveCopy:
         for watcher in list(self.watchers):
             watcher()
 
+    def take_rejection(self) -> EditRejected | None:
+        """Returns the rejections that no caller has learned of, as one error."""
+        return self.rejections.take_all()
+
     def _report(self, effects: _Effects, shown: JSON, confirmed: JSON, agent: str | None) -> None:
         """`shown` and `confirmed` are the values before the effects."""
         first_rejection = next(iter(effects.rejections.values()), None)
@@ -10281,7 +10285,7 @@ class SynchronizedCopy(Generic[_Value]):
 
     def _take_rejection(self) -> EditRejected | None:
         with self._lock:
-            return self._live.rejections.take_all()
+            return self._live.take_rejection()
 
 
 # _sync/documents.py: Writes maps and registers as documents, and settles their conflicts.

@@ -211,7 +211,7 @@ def test_typing_beside_foreign_insertions_shows_each_at_once_and_stays_in_one_pi
             rng.choice([session.send, lambda: session.deliver(3)])()
         assert session.log.value["typed"].count("😁") == session.log.confirmed["typed"].count("😁")
     session.finish()
-    assert session.copy.rejections.take_all() is None
+    assert session.copy.take_rejection() is None
     assert session.log.value["typed"].replace("😁", "") == f"[{typed}]"
     assert typed in session.log.value["typed"]
 

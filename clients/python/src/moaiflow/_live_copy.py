@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from ._copy_changes import _MAX_LOST_EDITS, CopyChange, _ChangeQueue
 from ._copy_state import _CopyState, _EditRequest, _Effects
-from ._errors import HubError, Unreachable, _log
+from ._errors import EditRejected, HubError, Unreachable, _log
 from ._models import JSON
 from ._operations import _CopyKind
 from ._patches import _is_same
@@ -66,6 +66,10 @@ class _LiveCopy:
     def notify(self) -> None:
         for watcher in list(self.watchers):
             watcher()
+
+    def take_rejection(self) -> EditRejected | None:
+        """Returns the rejections that no caller has learned of, as one error."""
+        return self.rejections.take_all()
 
     def _report(self, effects: _Effects, shown: JSON, confirmed: JSON, agent: str | None) -> None:
         """`shown` and `confirmed` are the values before the effects."""

@@ -877,7 +877,7 @@ class Overview(TypedDict):
     next: list[TaskSummary]
     open_questions: int
     plans: list[PlanProgress]
-    questions: list[dict[str, Any]]
+    questions: list[Question]
     revision: int
     stuck: int
     working: list[TaskSummary]

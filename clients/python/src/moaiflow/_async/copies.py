@@ -437,4 +437,4 @@ class AsyncSynchronizedCopy(Generic[_Value]):
 
     def _take_rejection(self) -> EditRejected | None:
         with self._lock:
-            return self._live.rejections.take_all()
+            return self._live.take_rejection()
