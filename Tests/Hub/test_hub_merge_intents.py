@@ -32,11 +32,11 @@ def ways():
         yield hub_ways(HubWriters(client.swarm()))
 
 
-@pytest.mark.essential
 @pytest.mark.parametrize("way", MOST_NEEDLESS)
-@pytest.mark.parametrize(
-    "seeds", [pytest.param(range(4), id="quick"), pytest.param(range(4, 108), id="thorough", marks=pytest.mark.slow)]
-)
+@pytest.mark.parametrize("seeds", [
+    pytest.param(range(4), id="quick", marks=pytest.mark.essential),
+    pytest.param(range(4, 108), id="thorough", marks=pytest.mark.slow),
+])
 def test_a_merge_gives_what_the_writers_meant_or_refuses(ways, way, seeds):
     trials = [trial for shape in SHAPES.values() for trial in ways[way].run(shape, seeds)]
     wrong = [trial for trial in trials if trial.verdict is Verdict.SILENTLY_WRONG]
