@@ -95,17 +95,18 @@ class ChangePreview {
     /** @type {Json[]} */
     const keys = change.keys;
     const diffs = keys.map((key) => this.keyDiff(key, choice));
+    const allWrites = () => [muted("Submitted writes:"), pendingWrites(writes)];
     if (!change.applies) {
       const text = grow(h("strong", {}, "Nothing would be written: "), change.reason);
       const warning = h("div", {class: "callout tone-warning"}, icon("conflicts"), text);
-      const submitted = [muted("Submitted writes:"), pendingWrites(writes)];
-      return toNodes([header(staleBadge()), warning, diffs, submitted]);
+      return toNodes([header(staleBadge()), warning, diffs, allWrites()]);
     }
     const unchanged = !keys.length && muted("The stored values would stay the same.");
     const rights = change.needs_person &&
         muted(agentLink(author), " may not make these writes, so your answer makes them with your rights.");
     const summary = h("summary", {"data-focus": `writes ${this.path} ${choice}`}, "Submitted writes");
-    const submitted = h("details", {}, summary, pendingWrites(writes));
+    // Plain writes have no hash. They also replace later edits, so their diff alone does not say what they will do.
+    const submitted = change.hash && keys.length ? h("details", {}, summary, pendingWrites(writes)) : allWrites();
     return toNodes([header(badge("good", "Still applies")), diffs, unchanged, rights, submitted]);
   }
 
