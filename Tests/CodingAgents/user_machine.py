@@ -6,6 +6,7 @@ import json
 import os
 import shlex
 import subprocess
+import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -129,18 +130,21 @@ class Process:
 
 
 class Terminal:
-    """An interactive client, in a tmux server whose socket is in the scratch folder."""
+    """An interactive client, in its own tmux server, whose socket is in the scratch folder."""
 
     # Clients ignore keys while they draw a dialog, and take an Enter right after other keys for part of a paste.
     QUIET_SECONDS = 0.7
 
     def __init__(self, machine: Machine, name: str, command: list[str], folder: Path) -> None:
-        self.machine, self.name = machine, name
+        self.machine = machine
+        self.name = name
+        # A server exits with its last session, and a new session that reaches it meanwhile fails. So none is shared.
+        self._socket = Path(tempfile.mkdtemp(prefix="tmux-", dir=machine.root), "socket")
         self.tmux("new-session", "-d", "-s", name, "-x150", "-y50", "-c", str(folder), f"exec {shlex.join(command)}")
         self.pid = int(self.tmux("display", "-p", "-t", name, "#{pane_pid}"))
 
     def tmux(self, *arguments: str) -> str:
-        return self.machine.run("tmux", "-f", "/dev/null", "-S", f"{self.machine.root}/tmux", *arguments)
+        return self.machine.run("tmux", "-f", "/dev/null", "-S", str(self._socket), *arguments)
 
     def screen(self) -> str:
         return "\n".join(line for line in self.tmux("capture-pane", "-p", "-t", self.name).splitlines() if line.strip())
