@@ -108,7 +108,10 @@ extension MergeConflict: CustomStringConvertible {
       case .notFound where section != nil: "there is no section \(section ?? .null); the text has \(stored ?? [])"
       case .notUnique where section != nil: "several sections are named \(section ?? .null); use one of \(stored ?? [])"
       case .wrongType where section != nil:
-        "the section cannot move beside \(section ?? .null), which is inside it or has a deeper level"
+        """
+        the edit would change other sections near \(section ?? .null); close each fence and HTML block, and note that \
+        a section cannot move into itself or before a deeper heading
+        """
       case .changed: base == nil ? "\(other) added a different value, which your base lacks" : "\(other) changed it too"
       case .sameChange: "\(other) made the same change, which would count only once"
       case .removed: isRemovedByStored ? "\(other) removed it" : "\(other) changed what this write removes"

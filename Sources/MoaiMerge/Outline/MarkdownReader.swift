@@ -1,17 +1,11 @@
-/// Reads the block structure of Markdown: headings, list items, tables, fenced blocks and paragraphs.
+/// Reads Markdown as an outline. It adds list items, tables and paragraphs to the blocks that ``MarkdownBlocks`` finds.
 enum MarkdownReader {
   private static let dateTitles = ["date", "time", "timestamp", "when"]
 
   static func classify(_ token: inout LineToken, _ body: Bytes) {
     let run = body.skipping { [marker = token.marker] in $0 == marker }
     switch Unicode.Scalar(token.marker) {
-    case "#" where token.indent == 0 && run <= 6 && run < body.count && body[run].isBlank:
-      token.kind = .heading
-      token.size = run
-      token.name = Digest(body.rest(from: run).trimmed)
-    case "`" where run >= 3 && !body[run...].contains(token.marker), "~" where run >= 3:
-      token.kind = .fence
-      token.size = run
+    case "#": token.name = Digest(body.rest(from: run).trimmed)
     case "=" where run == body.count && run >= 3, "-" where run == body.count && run >= 3: token.kind = .rule
     case "|": classifyRow(&token, body)
     case "-", "*", "+": classifyItem(&token, body.rest(from: 1))
@@ -29,13 +23,10 @@ enum MarkdownReader {
       && (body.last == UInt8(ascii: ":") || token.marker == UInt8(ascii: "*") && body.last == token.marker)
   }
 
-  /// In plain text, `[name]` starts a section as in an INI file, and more characters can underline a heading.
+  /// In plain text, more characters can underline a heading.
   static func classifyPlainText(_ token: inout LineToken, _ body: Bytes) {
     classify(&token, body)
-    if token.indent == 0, body.has("[", at: 0), body.firstIndex(of: UInt8(ascii: "]")) == body.count - 1 {
-      token.kind = .heading
-      token.size = 1
-    } else if "~^".utf8.contains(token.marker), body.count >= 3, body.allSatisfy({ $0 == token.marker }) {
+    if "~^".utf8.contains(token.marker), body.count >= 3, body.allSatisfy({ $0 == token.marker }) {
       token.kind = .rule
     }
   }
@@ -74,36 +65,51 @@ enum MarkdownReader {
     return 0..<end + 1
   }
 
-  static func read(_ tokens: LineTokens, from start: Int, into builder: inout OutlineBuilder) {
-    var index = start
-    while index < tokens.count {
+  static func read(_ tokens: LineTokens, from start: Int, isPlainText: Bool, into builder: inout OutlineBuilder) {
+    var done = start
+    // The lines of an HTML block are read as any others, because they can hold lists and indented elements.
+    for block in MarkdownBlocks.find(in: tokens, from: start, isPlainText: isPlainText) where block.kind != .html {
+      let first = block.lines.lowerBound
+      read(done..<first, of: tokens, into: &builder)
+      done = block.lines.upperBound
+      if case .heading(let level) = block.kind {
+        builder.add(.heading, tokens[first], line: first, rank: level, isSection: true)
+        for line in block.lines.dropFirst() { builder.add(.line, tokens[line], line: line, rank: .max) }
+      } else if tokens[first].kind == .item {
+        builder.add(.item, tokens[first], line: first, rank: rank(of: tokens[first]))
+        builder.addBlock(.verbatim, block.lines.dropFirst(), of: tokens, rank: .max - 1)
+      } else {
+        builder.addBlock(.verbatim, block.lines, of: tokens, rank: rank(of: tokens[first]))
+      }
+    }
+    read(done..<tokens.count, of: tokens, into: &builder)
+  }
+
+  /// A list goes below its label even without indentation, so everything else ranks lower than an item.
+  private static func rank(of token: LineToken) -> Int {
+    OutlineBuilder.rank(atIndent: token.indent) + (token.kind == .item ? 1 : 0)
+  }
+
+  /// Reads lines that have no heading and no fenced block.
+  private static func read(_ lines: Range<Int>, of tokens: LineTokens, into builder: inout OutlineBuilder) {
+    var index = lines.lowerBound
+    while index < lines.upperBound {
       let token = tokens[index]
-      // A list goes below its label even without indentation, so everything else ranks lower than an item.
-      let rank = OutlineBuilder.rank(atIndent: token.indent) + (token.kind == .item ? 1 : 0)
-      let following = index + 1 < tokens.count ? tokens[index + 1] : nil
       var end = index + 1
       switch token.kind {
       case .blank: break
-      case .heading: builder.add(.heading, token, line: index, rank: token.size, isSection: true)
-      case .item: builder.add(.item, token, line: index, rank: rank)
-      case .fence:
-        end = endOfFence(at: index, of: tokens)
-        builder.addBlock(.verbatim, index..<end, of: tokens, rank: rank)
-      case .row where following?.kind == .delimiter: end = addTable(at: index, of: tokens, to: &builder)
-      case .plain where token.indent == 0 && following?.kind == .rule && following?.indent == 0:
-        let level = Array("=-~^".utf8).firstIndex { $0 == following?.marker }.map { $0 + 1 } ?? 2
-        builder.add(.heading, token, line: index, rank: level, isSection: true)
-        builder.add(.line, following, line: index + 1, rank: .max)
-        end = index + 2
+      case .item: builder.add(.item, token, line: index, rank: rank(of: token))
+      case .row where end < lines.upperBound && tokens[end].kind == .delimiter:
+        end = addTable(at: index, before: lines.upperBound, of: tokens, to: &builder)
       case _ where isParent(index, of: tokens):
-        builder.add(.line, token.asText(isVerbatim: false), line: index, rank: rank)
+        builder.add(.line, token.asText(isVerbatim: false), line: index, rank: rank(of: token))
       default:
-        while end < tokens.count, tokens[end].kind == .plain, tokens[end].indent == token.indent,
+        while end < lines.upperBound, tokens[end].kind == .plain, tokens[end].indent == token.indent,
           !isParent(end, of: tokens)
         {
           end += 1
         }
-        builder.addBlock(.paragraph, index..<end, of: tokens, rank: rank)
+        builder.addBlock(.paragraph, index..<end, of: tokens, rank: rank(of: token))
       }
       index = end
     }
@@ -115,23 +121,13 @@ enum MarkdownReader {
     return next.indent > tokens[index].indent || tokens[index].isLabel && next.kind == .item
   }
 
-  private static func endOfFence(at start: Int, of tokens: LineTokens) -> Int {
-    let opening = tokens[start]
-    let closing = (start + 1..<tokens.count).first { index in
-      let token = tokens[index]
-      return token.kind == .fence && token.marker == opening.marker && token.size >= opening.size
-        && tokens.withBody(of: index) { $0.count == token.size }
-    }
-    return closing.map { $0 + 1 } ?? tokens.count
-  }
-
   /// Adds a table's header, with its other lines below it. Returns the index after the table.
-  private static func addTable(at start: Int, of tokens: LineTokens, to builder: inout OutlineBuilder) -> Int {
+  private static func addTable(at start: Int, before end: Int, of tokens: LineTokens, to builder: inout OutlineBuilder) -> Int {
     let header = tokens[start]
     builder.add(
       .line, header.asText(isVerbatim: false), line: start, rank: OutlineBuilder.rank(atIndent: header.indent))
     var index = start + 1
-    while index < tokens.count, index == start + 1 || tokens[index].kind == .row {
+    while index < end, index == start + 1 || tokens[index].kind == .row {
       var token = index == start + 1 ? tokens[index].asText(isVerbatim: false) : tokens[index]
       token.isDated = token.isDated || header.isDated
       builder.add(index == start + 1 ? .line : .row, token, line: index, rank: .max)

@@ -1,7 +1,7 @@
 /// The kind of a line in isolation. Its neighbours can still give it another meaning, as inside a fenced block.
 struct LineToken {
   enum Kind {
-    case blank, plain, comment, heading, item, row, fence, entry
+    case blank, plain, comment, item, row, entry
     /// A line of `=` or `-` in Markdown, or the `---` between YAML documents.
     case rule
     /// The line below a table's header.
@@ -20,7 +20,7 @@ struct LineToken {
   var name: Digest?
   let hasWord: Bool
   var number: Int?
-  /// A heading's level, a fence's length, a row's number of cells, or the column of a YAML key.
+  /// A row's number of cells, or the column of a YAML key.
   var size = 0
   /// The first byte that is not white space.
   let marker: UInt8
@@ -64,6 +64,8 @@ struct LineTokens {
 
   subscript(index: Int) -> LineToken { tokens[lines[index]] }
 
+  func withLine<Result>(at index: Int, _ body: (Bytes) -> Result) -> Result { table.withBytes(of: lines[index], body) }
+
   /// Calls `body` with a line, without the white space around it.
   func withBody<Result>(of index: Int, _ body: (Bytes) -> Result) -> Result {
     table.withBytes(of: lines[index]) { body($0.trimmed) }
@@ -91,7 +93,7 @@ final class OutlineReader {
     case .text, .markdown:
       let matter = MarkdownReader.frontMatter(of: tokens)
       if !matter.isEmpty { readFrontMatter(lines[matter], into: &builder) }
-      MarkdownReader.read(tokens, from: matter.upperBound, into: &builder)
+      MarkdownReader.read(tokens, from: matter.upperBound, isPlainText: format == .text, into: &builder)
     case .yaml: YAMLReader.read(tokens, lines.indices, into: &builder)
     case .toml: TOMLReader.read(tokens, into: &builder)
     case .json, .code: CodeReader.read(tokens, into: &builder)
@@ -109,7 +111,7 @@ final class OutlineReader {
     return tokens[line].number == number ? Array(bytes) : Array(margin + String(number).utf8 + rest)
   }
 
-  private func tokens(of lines: [Int]) -> LineTokens {
+  func tokens(of lines: [Int]) -> LineTokens {
     tokens.reserveCapacity(table.count)
     for line in tokens.count..<table.count { tokens.append(table.withBytes(of: line) { token(of: $0, as: format) }) }
     return LineTokens(lines: lines, tokens: tokens, table: table)

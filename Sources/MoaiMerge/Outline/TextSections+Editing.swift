@@ -1,11 +1,12 @@
 package import MoaiCRDT
 
-// Edits of whole sections. They keep the text's line ends, and add the blank lines that Markdown needs.
+// Edits of whole sections. They keep the text's line ends, and add the blank lines that Markdown needs. Each
+// returns nil if it would change another section's heading, as an unclosed fence does.
 extension TextSections {
   /// Adds text to a section's own text, before its subsections. A text that starts with a heading goes after them.
-  package func appending(_ addition: UTF8String, to section: Section) -> UTF8String {
+  package func appending(_ addition: UTF8String, to section: Section) -> UTF8String? {
     let added = block(addition)
-    guard !added.isEmpty else { return UTF8String(joining: lines) }
+    guard !added.isEmpty else { return UTF8String(joining: [mark] + lines) }
     var end = section.lines.upperBound
     if TextSections.firstLevel(of: added) == nil,
       let inner = sections.first(where: { section.lines.dropFirst().contains($0.lines.lowerBound) })
@@ -18,47 +19,77 @@ extension TextSections {
     let last = lines[section.bodyStart..<end].last { $0.string.utf8.first?.isBlank == false || $0.isListItem }
     let continues = (kind == .item || kind == .row) && last.map(TextSections.kind) == kind
     let startsBlank = addition.string.utf8.first?.isEndOfLine == true
-    return joined(lines[..<end] + (continues && !startsBlank ? [] : [lineBreak]) + added + lines[end...])
+    return replacing(end..<end, with: (continues && !startsBlank ? [] : [lineBreak]) + added)
   }
 
   /// Replaces a section. It keeps its heading unless the new text starts with one of the same or a higher level.
-  package func replacing(_ section: Section, with text: UTF8String) -> UTF8String {
+  package func replacing(_ section: Section, with text: UTF8String) -> UTF8String? {
     var new = block(text)
     if TextSections.firstLevel(of: new) ?? .max > section.level {
       let isTight = section.lines.contains(section.bodyStart) && !lines[section.bodyStart].isBlankLine
       new = lines[section.lines.lowerBound..<section.bodyStart] + (isTight || new.isEmpty ? [] : [lineBreak]) + new
     }
-    return joined(lines[..<section.lines.lowerBound] + new + lines[section.lines.upperBound...])
+    return replacing(section.lines, with: new)
   }
 
-  package func removing(_ section: Section) -> UTF8String {
-    joined(Array(lines[..<gap(of: section).lowerBound] + lines[gap(of: section).upperBound...]))
+  package func removing(_ section: Section) -> UTF8String? {
+    replacing(gap(of: section), with: [])
   }
 
   /// The text with one section's lines changed, and nothing else.
-  package func substituting(_ text: UTF8String, for section: Section) -> UTF8String {
-    let rest = lines[section.lines.upperBound...]
-    let ending = text.count == 0 || text.endsLine || rest.isEmpty ? [] : [lineBreak]
-    return UTF8String(joining: lines[..<section.lines.lowerBound] + [text] + ending + rest)
+  package func substituting(_ text: UTF8String, for section: Section) -> UTF8String? {
+    let endsLine = section.lines.upperBound == lines.count ? text.count == 0 || text.endsLine : nil
+    return replacing(section.lines, with: text.lines, endsLine: endsLine)
   }
 
-  /// Nil if the target is inside the section, or if the section would take in the deeper headings after its new place.
+  /// Also nil if the target is inside the section, or if the section would take in deeper headings at its new place.
   package func moving(_ section: Section, to target: Section, after: Bool) -> UTF8String? {
     guard !section.lines.contains(target.lines.lowerBound) else { return nil }
     let next = after ? sections.first { $0.lines.lowerBound >= target.lines.upperBound } : target
     guard next != section, !after || target.lines.upperBound != section.lines.upperBound else {
-      return UTF8String(joining: lines)
+      return UTF8String(joining: [mark] + lines)
     }
     guard next?.level ?? 0 <= section.level else { return nil }
     let removed = gap(of: section)
     let isTight = removed.count == section.lines.count
     let spacing: [UTF8String] = isTight ? [] : [lineBreak]
-    var result = lines
-    let place = after ? target.lines.upperBound : target.lines.lowerBound
+    guard let rest = removing(section).map(TextSections.init) else { return nil }
+    var place = after ? target.lines.upperBound : target.lines.lowerBound
+    if place > removed.lowerBound { place -= lines.count - rest.lines.count }
     let moved = after ? spacing + Array(lines[section.lines]) : Array(lines[section.lines]) + spacing
-    result.removeSubrange(removed)
-    result.insert(contentsOf: moved, at: place > removed.lowerBound ? place - removed.count : place)
-    return joined(result)
+    return rest.replacing(place..<place, with: moved, sectionCount: sections.count)
+  }
+
+  /// Replaces some lines. It adds blank lines around the new ones if a heading would otherwise join its neighbour.
+  ///
+  /// - Parameters:
+  ///   - endsLine: whether the result ends with a line break. By default, it does if this text does.
+  ///   - sectionCount: the number of sections that the result must have.
+  private func replacing(_ range: Range<Int>, with new: [UTF8String], endsLine: Bool? = nil, sectionCount: Int? = nil)
+    -> UTF8String?
+  {
+    let before = headingLines(in: 0..<range.lowerBound)
+    let after = headingLines(in: range.upperBound..<lines.count)
+    let blank = [lineBreak]
+    for new in [new, new + blank, blank + new, blank + new + blank] {
+      var result = lines
+      result.replaceSubrange(range, with: new)
+      let text = joined(result, endsLine: endsLine ?? lines.last?.endsLine ?? true)
+      let edited = TextSections(text)
+      if edited.headingLines(in: 0..<range.lowerBound) == before,
+        edited.headingLines(in: range.lowerBound + new.count..<result.count) == after,
+        sectionCount ?? edited.sections.count == edited.sections.count
+      {
+        return text
+      }
+    }
+    return nil
+  }
+
+  /// The lines of the headings that start in a range, counted from its start.
+  private func headingLines(in range: Range<Int>) -> [Range<Int>] {
+    sections.filter { range.contains($0.lines.lowerBound) }
+      .map { ($0.lines.lowerBound..<$0.bodyStart).shifted(by: -range.lowerBound) }
   }
 
   /// A section's lines with the blank lines after it, or with those before it if it ends the text.
@@ -79,11 +110,11 @@ extension TextSections {
     return block.map { UTF8String(joining: [$0.withoutLineBreak, lineBreak]) }
   }
 
-  /// Ends each line with a line break. The last line gets one only if the text had one there.
-  private func joined(_ parts: some Sequence<UTF8String>) -> UTF8String {
+  /// Ends each line with a line break. The last line gets one only with `endsLine`.
+  private func joined(_ parts: [UTF8String], endsLine: Bool) -> UTF8String {
     var result = parts.map { $0.endsLine ? $0 : UTF8String(joining: [$0, lineBreak]) }
-    if lines.last?.endsLine == false, let last = result.popLast() { result.append(last.withoutLineBreak) }
-    return UTF8String(joining: result)
+    if !endsLine, let last = result.popLast() { result.append(last.withoutLineBreak) }
+    return UTF8String(joining: [mark] + result)
   }
 
   /// The level of the heading that some lines start with.

@@ -1,6 +1,6 @@
 package import MoaiCRDT
 
-/// The sections of a Markdown text, as its outline has them. A section is a heading and everything below it.
+/// The sections of a Markdown text. A section is a heading and everything below it.
 package struct TextSections {
   package struct Section: Equatable {
     /// The titles of the enclosing sections, and then its own.
@@ -8,8 +8,8 @@ package struct TextSections {
     /// 1 for `#`, 2 for `##`, and so on.
     let level: Int
     /// Its lines, from 0, without the blank lines at its end.
-    package let lines: Range<Int>
-    /// The first line after its heading, which has two lines if it is underlined.
+    package fileprivate(set) var lines: Range<Int>
+    /// The first line after its heading, which has several lines if it is underlined.
     let bodyStart: Int
 
     /// The heading as a caller can name it.
@@ -26,26 +26,35 @@ package struct TextSections {
   private static let separator = " > "
   private static let suggestionLimit = 40
 
+  /// The byte order mark, or nothing. It belongs to no line.
+  let mark: UTF8String
   let lines: [UTF8String]
   package private(set) var sections: [Section] = []
 
   package init(_ text: UTF8String) {
-    let lines = text.lines
-    self.lines = lines
-    let table = LineTable(expectingBytes: text.count)
-    let outline = OutlineReader(table, format: .markdown).outline(of: table.lines(of: Array(text.string.utf8)))
-    var titles: [Int: [String]] = [:]
-    for (index, part) in outline.parts.enumerated() where part.kind == .heading {
-      let marked = TextSections.parse(lines[part.line].string[...])
-      let isUnderlined = marked.level == 0
-      let level = isUnderlined ? (lines[part.line + 1].string.utf8.first == UInt8(ascii: "=") ? 1 : 2) : marked.level
-      var end = part.end < outline.parts.count ? outline.parts[part.end].line : lines.count
-      while lines[end - 1].isBlankLine { end -= 1 }
-      let own = titles[part.parent, default: []] + [marked.title]
-      titles[index] = own
-      sections.append(
-        Section(titles: own, level: level, lines: part.line..<end, bodyStart: part.line + (isUnderlined ? 2 : 1)))
+    mark = text.string.utf8.starts(with: TextMark.bytes) ? "\u{FEFF}" : ""
+    let bytes = Array(text.string.utf8.dropFirst(mark.count))
+    lines = UTF8String(bytes: bytes).lines
+    var open: [Int] = []
+    for block in MarkdownBlocks.find(in: bytes) {
+      guard case .heading(let level) = block.kind else { continue }
+      while let last = open.last, sections[last].level >= level { end(open.removeLast(), at: block.lines.lowerBound) }
+      let titles = (open.last.map { sections[$0].titles } ?? []) + [title(at: block.lines)]
+      open.append(sections.count)
+      sections.append(Section(titles: titles, level: level, lines: block.lines, bodyStart: block.lines.upperBound))
     }
+    for section in open { end(section, at: lines.count) }
+  }
+
+  private func title(at heading: Range<Int>) -> String {
+    lines[heading.count > 1 ? heading.dropLast() : heading].map { TextSections.parse($0.string[...]).title }
+      .joined(separator: " ")
+  }
+
+  private mutating func end(_ section: Int, at next: Int) {
+    var end = next
+    while lines[end - 1].isBlankLine { end -= 1 }
+    sections[section].lines = sections[section].lines.lowerBound..<end
   }
 
   /// Finds a section by "Setup", "## Setup" or "Install > Setup". Case counts only if a title matches exactly.
@@ -95,7 +104,7 @@ package struct TextSections {
     }
     let text = trimmed(line.utf8)
     let level = text.prefix { $0 == UInt8(ascii: "#") }.count
-    guard 1...6 ~= level, text.dropFirst(level).first?.isBlank == true else { return (0, String(Substring(text))) }
+    guard 1...6 ~= level, text.dropFirst(level).first?.isBlank != false else { return (0, String(Substring(text))) }
     let unclosed = text.dropLast(text.reversed().prefix { $0 == UInt8(ascii: "#") }.count)
     return (level, String(Substring(trimmed((unclosed.last?.isBlank == true ? unclosed : text).dropFirst(level)))))
   }

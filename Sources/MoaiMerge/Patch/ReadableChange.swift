@@ -96,7 +96,7 @@ private struct ChangeCollector {
   private mutating func addLines(from old: UTF8String, to new: UTF8String, at path: DocumentPath, _ steps: [PathStep]) {
     let sections = TextSections(new)
     let oldLines = old.lines
-    let newLines = sections.lines
+    let newLines = new.lines
     let oldFilled = oldLines.indices.filter { !oldLines[$0].isBlankLine }
     let newFilled = newLines.indices.filter { !newLines[$0].isBlankLine }
     func lines(_ range: Range<Int>, of filled: [Int]) -> Range<Int> {

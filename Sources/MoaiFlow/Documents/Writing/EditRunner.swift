@@ -205,7 +205,9 @@ struct EditRunner {
     let edited = StateValue.string(try edit.applied(to: section, of: text, at: target))
     guard isChecked, edit.isDestructive, edited != target.value else { return edited }
     if let old = edit.old {
-      let base = StateValue.string(text.replacing(section, with: UTF8String(old)))
+      guard let base = text.replacing(section, with: UTF8String(old)).map(StateValue.string) else {
+        throw target.failure(changingHeadingsNear: name)
+      }
       work += base.encodedSize
       return merger.within(target.path, target.steps) { $0.merge(base, target.value, edited) }
     }

@@ -41,26 +41,31 @@ extension SectionEdit {
   func applied(to section: TextSections.Section, of text: TextSections, at target: EditTarget) throws(EditFailure)
     -> UTF8String
   {
+    let edited: UTF8String?
+    var neighbour = section.heading
     switch self {
-    case .append(let addition): return text.appending(UTF8String(addition), to: section)
-    case .set(let new, _): return text.replacing(section, with: UTF8String(new))
-    case .remove: return text.removing(section)
+    case .append(let addition): edited = text.appending(UTF8String(addition), to: section)
+    case .set(let new, _): edited = text.replacing(section, with: UTF8String(new))
+    case .remove: edited = text.removing(section)
     case .replaceText(let old, let new):
       let changed = try target.replacing(UTF8String(old), with: UTF8String(new), in: text.text(of: section))
-      return text.substituting(changed, for: section)
+      edited = text.substituting(changed, for: section)
     case .moveBefore(let name), .moveAfter(let name):
-      let other = try target.section(named: name, of: text)
-      guard let moved = text.moving(section, to: other, after: self == .moveAfter(name)) else {
-        var failure = target.failure(.wrongType)
-        failure.section = (name, [])
-        throw failure
-      }
-      return moved
+      neighbour = name
+      edited = text.moving(section, to: try target.section(named: name, of: text), after: self == .moveAfter(name))
     }
+    guard let edited else { throw target.failure(changingHeadingsNear: neighbour) }
+    return edited
   }
 }
 
 extension EditTarget {
+  func failure(changingHeadingsNear name: String) -> EditFailure {
+    var failure = failure(.wrongType)
+    failure.section = (name, [])
+    return failure
+  }
+
   func section(named name: String, of text: TextSections) throws(EditFailure) -> TextSections.Section {
     do { return try text.section(named: name) } catch {
       var failure = failure(error.isAmbiguous ? .notUnique : .notFound)
