@@ -15,6 +15,8 @@ def test_the_example_has_fewer_than_80_lines() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.lengthy
+@pytest.mark.share(number=1)
 @pytest.mark.timeout(2400)
 def test_the_example_runs_outside_the_checkout_with_two_packages(tmp_path: Path) -> None:
     package = tmp_path / "MainJob"
@@ -22,7 +24,8 @@ def test_the_example_runs_outside_the_checkout_with_two_packages(tmp_path: Path)
     manifest = package / "Package.swift"
     manifest.write_text(manifest.read_text().replace('"../.."', f'"{ROOT}"'))
 
-    build = subprocess.run(["swift", "build"], cwd=package, capture_output=True, text=True, check=False)
+    command = ["swift", "build", "-debug-info-format", "none"]
+    build = subprocess.run(command, cwd=package, capture_output=True, text=True, check=False)
     assert build.returncode == 0, build.stdout + build.stderr
     output = subprocess.check_output([package / ".build" / "debug" / "MainJob"], text=True, timeout=180)
 

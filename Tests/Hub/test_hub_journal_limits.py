@@ -37,6 +37,7 @@ def test_the_swarm_is_readable_after_a_group_of_requests(groups, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.lengthy
 @pytest.mark.parametrize("group", GROUPS)
 def test_the_swarm_is_readable_after_each_request(group, tmp_path):
     for case in cases([group], seed=2):

@@ -118,6 +118,7 @@ def check_report(report, done, expected):
 @pytest.mark.parametrize(
     ("release", "part"),
     [(release, part) for part, patterns in PYTHON_PARTS.items() for release in releases_with(*patterns)])
+@pytest.mark.lengthy
 def test_python(release, part, checkout):
     files = [path for pattern in PYTHON_PARTS[part] for path in sorted(checkout.glob(pattern))]
     (checkout / "pytest.ini").write_text(PYTEST_SETTINGS)
@@ -145,6 +146,7 @@ def test_python_examples(release, checkout):
 
 
 @pytest.mark.parametrize("release", releases_with("clients/typescript/test/*.test.js"))
+@pytest.mark.lengthy
 def test_typescript(release, checkout):
     """The release's package.test.js compiles and runs the examples of its guides."""
     node = subprocess.run([ROOT / "Tools/node.sh"], stdout=subprocess.PIPE, text=True, check=False)

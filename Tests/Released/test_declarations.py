@@ -47,6 +47,7 @@ def test_released_python_declarations_still_hold(tmp_path):
 
 
 @pytest.mark.skipif(sys.version_info < (3, 11), reason="listing the overloads needs Python 3.11")
+@pytest.mark.slow
 def test_exactly_the_planted_python_breaks_are_found(tmp_path):
     statements = subprocess.check_output([sys.executable, HERE / "python_api.py", PYTHON_CLIENT], text=True)
     client = shutil.copytree(PYTHON_CLIENT, tmp_path / "client")
@@ -79,6 +80,7 @@ def test_released_typescript_declarations_still_hold(release, typescript_client,
     assert errors.keys() == TYPESCRIPT_BREAKS.get(release, set()), json.dumps(errors, indent=2)
 
 
+@pytest.mark.slow
 def test_exactly_the_planted_typescript_breaks_are_found(typescript_client, tmp_path):
     client = shutil.copytree(typescript_client, tmp_path / "client")
     replace(client / "copy/copy.d.ts", "end: number, text: string", "end: number, text: string, more: number")

@@ -48,6 +48,7 @@ def releases_with(name):
 
 
 @releases_with("test_moaiflow.py")
+@pytest.mark.lengthy
 def test_a_released_python_client_passes_its_tests(release):
     """§10.1, with hubs that are killed."""
     run_nested("-m", "unittest", "-v", "test_moaiflow", folder=HERE / release)
@@ -62,6 +63,7 @@ def test_the_current_client_passes_the_tests_of_the_first_version(client):
 
 @pytest.mark.slow
 @releases_with("typescript")
+@pytest.mark.lengthy
 def test_a_released_typescript_client_passes_its_tests(release, tmp_path):
     node = subprocess.run([ROOT / "Tools/node.sh"], stdout=subprocess.PIPE, text=True, check=False)
     if node.returncode or not shutil.which("tsc"):

@@ -70,11 +70,15 @@ class Stored(unittest.TestCase):
 
     def expect_values(self, state: pathlib.Path, data: pathlib.Path, swarms: dict[str, str]) -> None:
         """The values of these swarms, by the names that they have in the folder."""
+        stored = {}
+        for old, new in swarms.items():
+            listing = self.run_program(data, "state", "list", "--values", "--limit", "1000", "--swarm", new, "--json")
+            stored[old] = {entry["state_key"]: entry for entry in json.loads(listing)["keys"]}
         for then in self.says(state):
-            if then["ask"][:2] != ["state", "get"] or then["ask"][4] not in swarms:
+            ask = then["ask"]
+            if ask[:2] != ["state", "get"] or ask[4] not in swarms:
                 continue
-            ask = [*then["ask"][:4], swarms[then["ask"][4]]]
-            now = json.loads(self.run_program(data, *ask, "--json"))
+            now = stored[ask[4]][ask[2]]
             for name in ("value", "crdt_type", "agent_id", "timestamp", "version"):
                 self.assertEqual(now[name], then["answer"][0][name], f"{state.name}: {ask}")
 

@@ -16,9 +16,10 @@ if TYPE_CHECKING:
 COUNT = 5
 
 
-def is_in_a_share(item: pytest.Item) -> bool:
+def needs_a_share(item: pytest.Item) -> bool:
+    """A very long test can name its own share, to keep the shares even."""
     marks = {mark.name for mark in item.iter_markers()}
-    return "slow" in marks and not marks & {"essential", "benchmark"}
+    return "slow" in marks and not marks & {"essential", "benchmark", "share"}
 
 
 class Dealer:
@@ -38,7 +39,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     import pytest
 
     dealer = Dealer()
-    for item in filter(is_in_a_share, items):
+    for item in filter(needs_a_share, items):
         item.add_marker(pytest.mark.share(number=dealer.next_share(item.nodeid.partition("::")[0])))
 
 
