@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// What an approved change does. The swarm plans it off its actor, and the approving entry carries it (rule §8.7).
+/// The effect of an approved change. The swarm plans it off its actor, and the approving entry carries it (rule §8.7).
 package struct ApprovalPlan: Sendable, Hashable {
   enum Result: Sendable, Hashable {
     case writes([KeyWrite], [SchemaVerdict])

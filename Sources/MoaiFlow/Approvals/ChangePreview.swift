@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// What the writes of a proposal, or of one answer to a question, would do now.
+/// Shows what the writes of a proposal, or of one answer to a question, would do now.
 public struct ChangePreview: Sendable, Hashable {
   /// The difference between a key's stored value and its value after the writes.
   public struct KeyDiff: Sendable, Hashable {
@@ -36,7 +36,7 @@ public struct ChangePreview: Sendable, Hashable {
 }
 
 extension ProposalReader {
-  /// What a proposal's writes would do if it were approved now. Empty if it has none, or is decided.
+  /// The effect of a proposal's writes if it were approved now. Empty if it has none, or is decided.
   public func changes(of proposal: ProposalID) async throws(SwarmError) -> [ChangePreview] {
     try await connection.previews(.get("proposals", "\(proposal)", "changes")) { state throws(SwarmError) in
       guard let record = state.proposals[proposal] else { throw .refused(.consensus(.unknown(proposal))) }
@@ -48,7 +48,7 @@ extension ProposalReader {
 }
 
 extension QuestionReader {
-  /// What each answer with writes would do now. Empty if the question has ended.
+  /// The current effect of each answer with writes. Empty if the question has ended.
   public func changes(of question: QuestionID) async throws(SwarmError) -> [ChangePreview] {
     try await connection.previews(.get("questions", "\(question)", "changes")) { state throws(SwarmError) in
       guard let record = state.questions[question] else { throw .refused(.question(.unknown(question))) }

@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// What waiting writes would do to the current state. It becomes a plan on approval, and a preview before that.
+/// The effect of waiting writes on the current state. It becomes a plan on approval, and a preview before that.
 struct ChangeTrial: Sendable {
   /// The agent or person in whose name the writes would be made.
   var author: AgentID

@@ -11,7 +11,7 @@ package struct PendingChange: Sendable, Hashable {
   private let items: [StateValue]
   /// The written keys. There is at least one.
   let keys: [StateKey]
-  /// What the author had seen of each document whose write had a base.
+  /// The author's view of each document whose write had a base.
   private let sights: [StateKey: DocumentSight]
   /// Identifies the change. A person's answer repeats it to show that the diff was displayed.
   private(set) var hash: UInt64 = 0

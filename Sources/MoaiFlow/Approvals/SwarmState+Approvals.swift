@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// What became of the writes of a decision or an answer.
+/// The outcome of the writes of a decision or an answer.
 struct Execution {
   /// Nil if there were no writes.
   var isApplied: Bool?

@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// What a transaction has read of one key, and what it will write there. A pure value.
+/// A transaction's reads and pending writes of one key. A pure value.
 struct KeyDraft: Sendable {
   private struct Part: Sendable {
     let reading: PartReading
