@@ -1,11 +1,12 @@
 /// The kinds of HTML block in CommonMark 0.31.2, section 4.6, by how they end.
 enum HTMLBlock {
-  /// It includes the first line that has one of these strings, in any case.
-  case endsAt([[UInt8]])
+  case rawText, comment, instruction, declaration, characterData
   case endsBeforeBlankLine
 
   private static let rawTags = ["pre", "script", "style", "textarea"]
-  private static let delimiters = [("<!--", "-->"), ("<?", "?>"), ("<![CDATA[", "]]>")]
+  private static let openings: [(String, HTMLBlock)] = [
+    ("<!--", .comment), ("<?", .instruction), ("<![CDATA[", .characterData),
+  ]
   private static let blockTags = Set(
     """
     address article aside base basefont blockquote body caption center col colgroup dd details dialog dir div dl dt \
@@ -17,8 +18,8 @@ enum HTMLBlock {
   /// Nil unless the line starts an HTML block.
   init?(startingWith line: Bytes, interruptsParagraph: Bool) {
     guard line.has("<", at: 0) else { return nil }
-    if let (_, closing) = HTMLBlock.delimiters.first(where: { line.starts(with: $0.0.utf8) }) {
-      self = .endsAt([Array(closing.utf8)])
+    if let (_, block) = HTMLBlock.openings.first(where: { line.starts(with: $0.0.utf8) }) {
+      self = block
       return
     }
     let isClosing = line.has("/", at: 1)
@@ -28,9 +29,9 @@ enum HTMLBlock {
     let name = String(decoding: line[start..<end], as: UTF8.self).lowercased()
     let endsName = end == line.count || line[end].isBlank || line.has(">", at: end)
     if line.has("!", at: 1) {
-      self = .endsAt([Array(">".utf8)])
+      self = .declaration
     } else if !isClosing, endsName, HTMLBlock.rawTags.contains(name) {
-      self = .endsAt(HTMLBlock.rawTags.map { Array("</\($0)>".utf8) })
+      self = .rawText
     } else if endsName || line[end...].starts(with: "/>".utf8), HTMLBlock.blockTags.contains(name) {
       self = .endsBeforeBlankLine
     } else if !interruptsParagraph, HTMLBlock.completesTag(line.rest(from: end), isClosing: isClosing) {
@@ -40,10 +41,20 @@ enum HTMLBlock {
     }
   }
 
+  /// Whether a line closes the block, and so is its last.
   func ends(with line: Bytes) -> Bool {
-    guard case .endsAt(let endings) = self else { return line.isEmpty }
+    guard line.contains(UInt8(ascii: ">")) else { return false }
+    let endings: [String]
+    switch self {
+    case .rawText: endings = HTMLBlock.rawTags.map { "</\($0)>" }
+    case .comment: endings = ["-->"]
+    case .instruction: endings = ["?>"]
+    case .declaration: endings = [">"]
+    case .characterData: endings = ["]]>"]
+    case .endsBeforeBlankLine: return false
+    }
     let lowercased = line.map { $0.isASCIILetter ? $0 | 0x20 : $0 }
-    return endings.contains { lowercased.containsRun($0) }
+    return endings.contains { lowercased.containsRun($0.utf8) }
   }
 
   /// Whether the text after a tag's name is exactly the rest of that tag.

@@ -75,7 +75,9 @@ struct MarkdownBlocks {
       if case .item = container { isItemEmpty = line.rest.isEmpty }
     }
     if line.rest.isEmpty { return close(to: depth) }
-    if line.isIndented || !startsBlock(line, at: index, depth: depth) { addText(line, at: index, depth: depth) }
+    if line.isIndented || line.rest[0].isWordByte || !startsBlock(line, at: index, depth: depth) {
+      addText(line, at: index, depth: depth)
+    }
   }
 
   private func continuesContainer(at depth: Int, _ line: inout MarkdownCursor) -> Bool {
@@ -153,18 +155,20 @@ struct MarkdownBlocks {
     let canBeRow = depth == containers.count && !line.isIndented
     switch leaf {
     case .table where canBeRow: break
-    case .paragraph
-    where canBeRow && tokens[index].kind == .delimiter && tokens[index - 1].kind == .row
-      && tokens[index - 1].size == tokens[index].size:
-      leaf = .table
+    case .paragraph where canBeRow && line.rest.has("|", at: 0) && endsTableHeader(index): leaf = .table
     // A paragraph continues even without the markers of its containers.
     case .paragraph: if !definitions.isEmpty { definitions += line.rest + [UInt8(ascii: "\n")] }
     default:
       close(to: depth)
       guard !line.isIndented else { return }
       leaf = .paragraph(start: index)
-      definitions = line.rest.has("[", at: 0) ? line.rest + [UInt8(ascii: "\n")] : []
+      if !definitions.isEmpty { definitions = [] }
+      if line.rest.has("[", at: 0) { definitions = line.rest + [UInt8(ascii: "\n")] }
     }
+  }
+
+  private func endsTableHeader(_ index: Int) -> Bool {
+    tokens[index].kind == .delimiter && tokens[index - 1].kind == .row && tokens[index - 1].size == tokens[index].size
   }
 
   private mutating func addHeading(level: Int, _ lines: Range<Int>) {

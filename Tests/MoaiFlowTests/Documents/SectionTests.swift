@@ -45,6 +45,7 @@ import Testing
     #expect(try await problem("no heading", .append("x")).contains(###"["# G","## A","###))
     #expect(try await problem("A", .moveBefore("B > Notes")).contains("cannot move"))
     #expect(try await problem("G", .moveAfter("A")).contains("cannot move"))
+    #expect(try await problem("A", .append("<!--")).contains("would change other sections"))
     #expect(try await problem("A", .remove()).contains("no base or old value"))
     #expect(try await doc.value == StateValue(Self.guide))
     #expect(try await doc.ann.read("doc", section: "C") == nil)
