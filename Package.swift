@@ -173,7 +173,8 @@ let package = Package(
     .testTarget(
       name: "MoaiCRDTTests", dependencies: ["MoaiCRDT", "MoaiFlowTesting"], swiftSettings: features),
     .testTarget(
-      name: "MoaiMergeTests", dependencies: ["MoaiCRDT", "MoaiFlowTesting", "MoaiMerge"], swiftSettings: features),
+      name: "MoaiMergeTests", dependencies: ["MoaiCRDT", "MoaiFlowTesting", "MoaiMerge"], exclude: ["Cases"],
+      swiftSettings: features),
     // It has the default settings, as a user's program does.
     .testTarget(name: "ReleasedProgramTests", dependencies: ["MoaiFlow"]),
     .testTarget(

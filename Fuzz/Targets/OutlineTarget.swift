@@ -8,7 +8,7 @@ package enum OutlineTarget: FuzzTarget {
   package static let name = "outline"
   package static let words = [
     "# ", "- [ ] ", "1. ", "```", "| a |", "|---|", "---\n", "===\n", ": ", ": |\n", "- a: ", "&a ", "*a", "[[", "]]",
-    " = [\n", "\"\"\"", "/*", "*/", "//", "\r\n", "\u{FEFF}", "。",
+    " = [\n", "\"\"\"", "/*", "*/", "//", "\r\n", "\u{FEFF}", "。", "> ", "<a b=", "<!--", "[a]: ",
   ]
 
   package static func check(_ input: [UInt8]) throws(Finding) -> Bool {
@@ -34,7 +34,7 @@ package enum OutlineTarget: FuzzTarget {
           letterRuns(merged))
         try Finding.unless(lost.isEmpty, "\(format): the merge loses a new word")
       }
-      for style in [FileMerge.Style.markers, .bothBlocks] {
+      for style in [FileMerge.Style.markers(size: 7), .bothBlocks] {
         let file = FileMerge(base: texts[0], ours: texts[1], theirs: texts[2], format: format, style: style)
         try Finding.unless(FileMerge.text(of: file.text) != nil, "\(format): the file is not UTF-8")
       }

@@ -45,7 +45,7 @@ def test_the_path_names_the_format(tmp_path, name):
 def test_a_guess_is_a_conflict_with_markers(tmp_path):
     repository = Repository(tmp_path)
     merged = repository.merge("clean.sh", "x\nls -rf build\n", "x\nrm -rf build\n", "y\nls -rf /\n", status=1)
-    assert merged == b"y\n<<<<<<< ours\nrm -rf build\n=======\nls -rf /\n>>>>>>> theirs\n"
+    assert merged == b"<<<<<<< ours\nx\nrm -rf build\n=======\ny\nls -rf /\n>>>>>>> theirs\n"
     assert repository.git("diff", "--name-only", "--diff-filter=U") == "clean.sh\n"
 
 
@@ -54,8 +54,21 @@ def test_a_json_file_that_both_sides_added_merges(tmp_path):
     assert merged == b'{\n  "a": 1,\n  "b": 2\n}\n'
 
 
-def test_a_file_that_is_not_utf_8_stays_as_it_was(tmp_path):
-    assert Repository(tmp_path).merge("a.txt", b"\xe9\nb\n", b"\xe9\nB\n", b"E\nb\n", status=1) == b"\xe9\nB\n"
+@pytest.mark.parametrize(("theirs", "status", "merged"), [
+    (b"\xc9\n\nb\n", 0, b"\xc9\n\nB\n"),
+    (b"\xe9\n\nc\n", 1, b"\xe9\n\n<<<<<<< ours\nB\n=======\nc\n>>>>>>> theirs\n"),
+    (b"\0\n\nb\n", 1, b"\xe9\n\nB\n"),
+], ids=["apart", "conflict", "binary"])
+def test_another_encoding_merges_as_in_git(tmp_path, theirs, status, merged):
+    assert Repository(tmp_path).merge("a.txt", b"\xe9\n\nb\n", b"\xe9\n\nB\n", theirs, status=status) == merged
+
+
+def test_git_recognizes_longer_markers_in_a_file_with_a_byte_order_mark(tmp_path):
+    repository = Repository(tmp_path)
+    repository.git("config", "rerere.enabled", "true")
+    (tmp_path / ".git/info/attributes").write_text("* merge=moai conflict-marker-size=12\n")
+    repository.merge("a.md", "\ufeffone\n", "\ufeffuno\n", "\ufeffeins\n", status=1)
+    assert repository.git("rerere", "status") == "a.md\n"
 
 
 def test_without_the_path_git_still_commits_both_sides(tmp_path):

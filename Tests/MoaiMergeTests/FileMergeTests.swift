@@ -14,29 +14,48 @@ import Testing
   @Test("a guess is a conflict, and its markers have the file's line ends")
   func markers() {
     #expect(
-      merging("x\r\na o b\r\n", "X\r\nA o b\r\n", "x\r\na o B\r\n", .code, .markers)
-        == "1: X\r\n<<<<<<< ours\r\nA o b\r\n=======\r\na o B\r\n>>>>>>> theirs\r\n")
+      merging("x\r\na o b\r\n", "X\r\nA o b\r\n", "x\r\na o B\r\n", .code, .markers(size: 7))
+        == "1: <<<<<<< ours\r\nX\r\nA o b\r\n=======\r\nx\r\na o B\r\n>>>>>>> theirs\r\n")
   }
 
   @Test("the markers in a JSON file hold only the conflict")
   func json() {
     let merged = merging(
-      "{\n \"a\": 1\n}\n", "{\n \"a\": 2,\n \"b\": 1\n}\n", "{\n \"a\": 3,\n \"c\": 1\n}\n", .json, .markers)
+      "{\n \"a\": 1\n}\n", "{\n \"a\": 2,\n \"b\": 1\n}\n", "{\n \"a\": 3,\n \"c\": 1\n}\n", .json, .markers(size: 7))
     #expect(merged == "1: {\n<<<<<<< ours\n \"a\": 2,\n=======\n \"a\": 3,\n>>>>>>> theirs\n \"b\": 1,\n \"c\": 1\n}\n")
   }
 
   @Test("a conflict whose sides are equal still has markers")
   func equalSides() {
-    #expect(merging("[\n1\n]\n", "[\n2\n]\n", "[\n2\n]\n\n", .json, .markers).contains("<<<<<<< ours\n2\n=======\n2\n"))
+    let merged = merging(
+      "{\n\"n\": 1,\n\"a\": 1\n}\n", "{\n\"n\": 2,\n\"a\": 1\n}\n", "{\n\"n\": 2,\n\"a\": 5\n}\n", .json,
+      .markers(size: 3))
+    #expect(merged.contains("<<< ours\n\"n\": 2,\n===\n\"n\": 2,\n"))
+  }
+
+  @Test("git's own result is accepted with an equal number, and under a changed parent")
+  func plainMerge() {
+    let style = FileMerge.Style.markers(size: 7)
+    #expect(merging("n: 1\n\na: x\n", "n: 2\n\na: x\n", "n: 2\n\na: y\n", .yaml, style) == "0: n: 2\n\na: y\n")
+    #expect(merging("[\n1\n]\n", "[\n2\n]\n", "[\n2\n]\n\n", .json, style) == "0: [\n2\n]\n\n")
     #expect(
-      merging("n 1\n\nx\n", "n 2\n\nx\n", "n 2\n\ny\n", .text, .markers).hasPrefix(
-        "1: <<<<<<< ours\nn 2\n=======\nn 2\n"))
+      merging("class A:\n x\n y\n", "class A(B):\n x\n y\n", "class A:\n x\n z\n", .code, style)
+        == "0: class A(B):\n x\n z\n")
+  }
+
+  @Test("keeping both sides doubles no line that neither has touched")
+  func untouchedLines() {
+    let base = "## Next\n\n### Server\n\n* Faster start\n* Smaller logs\n* New port\n"
+    let released = base.replacing("Next\n", with: "Next\n\n## 0.4\n")
+    let adding = { (text: String) in text.replacing("logs\n", with: "logs\n* Health check\n") }
+    let merged = merging(UTF8String(base), UTF8String(released), UTF8String(adding(base)), .markdown, .bothBlocks)
+    #expect(merged.dropFirst(3) == adding(released))
   }
 
   @Test("two files that were added under one name are not joined")
   func bothAdded() {
-    #expect(merging(nil, "a\n", "b\n", .code, .markers) == "1: <<<<<<< ours\na\n=======\nb\n>>>>>>> theirs\n")
-    #expect(merging(nil, "a\n", "a\n", .code, .markers) == "0: a\n")
+    #expect(merging(nil, "a\n", "b\n", .code, .markers(size: 7)) == "1: <<<<<<< ours\na\n=======\nb\n>>>>>>> theirs\n")
+    #expect(merging(nil, "a\n", "a\n", .code, .markers(size: 7)) == "0: a\n")
   }
 
   @Test("without markers, both blocks stay whole")

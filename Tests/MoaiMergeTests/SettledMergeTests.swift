@@ -28,6 +28,18 @@ import Testing
     #expect(outcome.value == removed)
   }
 
+  @Test("§3.12 a settlement keeps the write's unrelated changes", arguments: [DocumentFormat.text, .code])
+  func unrelatedChanges(format: DocumentFormat) {
+    func pins(_ outer: String, _ inner: String) -> StateValue {
+      let note = "    # via -r tools.in\n"
+      return StateValue(
+        "alpha==\(outer)\nbeta==1.0\ncipher==\(inner)\n\(note)data-kit==0.6.6\n\(note)omega==\(outer)\n")
+    }
+    let outcome = DocumentMerge(prefer: .stored)
+      .merge(base: pins("1.1", "12.0.5"), stored: pins("1.1", "12.0.8"), written: pins("1.2", "13.0.0"), format: format)
+    #expect(outcome.value == pins("1.2", "12.0.8"))
+  }
+
   @Test("§3.12 an ID stays if each side removes another of its two items")
   func removedDuplicates() {
     let first: StateValue = ["id": 1, "by": "ann"]

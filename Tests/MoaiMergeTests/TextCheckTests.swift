@@ -134,7 +134,10 @@ import Testing
       )
       guard let merged = outcome.value?.stringValue, Set(versions).count == 3 else { continue }
       let verdict = Self.verdict(on: merged, of: versions, format)
-      #expect(verdict.violations.isEmpty && verdict.guesses.count == outcome.combined.count, "seed \(seed)")
+      let unlisted = verdict.guesses.filter { guess in
+        !outcome.combined.contains { $0.line == guess.lines.lowerBound + 1 }
+      }
+      #expect(verdict.violations.isEmpty && unlisted.isEmpty, "seed \(seed)")
       accepted += 1
     }
     #expect(accepted > 20)

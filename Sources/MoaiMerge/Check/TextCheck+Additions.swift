@@ -18,6 +18,8 @@ extension TextCheck {
       var places: [Int: Int] = [:]
       for (index, insertion) in insertions.enumerated() {
         checkNeighbours(of: insertion, in: side)
+        // A changelog's new entry rightly stays above a release that was cut meanwhile.
+        if options.trust != .intent { checkPredecessor(of: insertion, in: side) }
         if isOnlyInsertion(insertion, in: side), let first = insertion.parts.first, let last = insertion.parts.last {
           checkWhole(first..<census[side].parts[last].end, in: side, needsNewLines: true)
         }
@@ -38,6 +40,11 @@ extension TextCheck {
         if own.isBlock, followsItsOldLines(line..<own.end, in: side, to: parent) { continue }
         if !belongs(line, of: places[line].map { insertions[$0] }, in: side, below: parent) {
           refuse(.place, .removed, [identity, census.parentIdentity(of: part, in: side), parent])
+        } else if case let seen = census.parentIdentity(of: line, in: side), seen != parent, options.format != .code,
+          options.trust != .intent,
+          census.count(seen, in: .result) > 0
+        {
+          noteGuess(.parentChanged, at: stray, related: [identity, parent])
         }
       }
     }
@@ -45,6 +52,15 @@ extension TextCheck {
       refuse(.whole, .changed, [census.identity(of: part, in: .result)])
     }
     unexpected = Set(strays.values.joined().map { census.identity(of: $0, in: .result) })
+  }
+
+  /// Lists each new TOML table whose parent the other side has removed or renamed, if that parent has no header.
+  mutating func checkImplicitParents() {
+    let names = Version.allCases.map { Set(census[$0].tables.lazy.flatMap(\.prefixes)) }
+    let removed = names[0].filter { !names[1].contains($0) || !names[2].contains($0) }
+    for table in census[.result].tables where table.prefixes.dropLast().contains(where: removed.contains) {
+      noteGuess(.parentChanged, at: table.part)
+    }
   }
 
   /// Whether an edited paragraph is below the same parent as its old lines. A line that the side repeats is not
@@ -129,6 +145,16 @@ extension TextCheck {
       census.parent(of: places[0], in: .result) == census.parent(of: places[2], in: .result)
     else { return }
     if places[1] < places[0] || places[1] > places[2] { refuse(.place, .moved, identities) }
+  }
+
+  /// Lists an insertion that precedes the sibling which it followed, because the other side gave that a new parent.
+  private mutating func checkPredecessor(of insertion: Insertion, in side: Version) {
+    guard let before = insertion.before, census.count(census.identity(of: before, in: side), in: side) == 1,
+      let predecessor = census.only(census.identity(of: before, in: side), in: .result),
+      let own = census.only(census.identity(of: insertion.parts[0], in: side), in: .result), own < predecessor,
+      case let parent = census.parent(of: predecessor, in: .result), parent > own, census.isNew(parent, in: .result)
+    else { return }
+    noteGuess(.parentChanged, at: own, related: [census.identity(of: parent, in: .result)])
   }
 
   /// Whether a new line of plain text may be an entry beside its paragraph, instead of a part of it.

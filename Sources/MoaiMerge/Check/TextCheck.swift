@@ -25,7 +25,7 @@ struct TextCheck {
     static let tooComplex = Verdict(violations: [Violation(law: .identity, reason: .tooComplex)])
   }
 
-  /// The most violations that get their lines. A text with more is one conflict.
+  /// The most violations that a verdict lists.
   private static let violationLimit = 200
 
   private(set) var census: PartCensus
@@ -58,6 +58,7 @@ struct TextCheck {
     if let winner { check.checkSettledParts(wonBy: winner == .stored ? .stored : .written) }
     check.checkOrder()
     check.checkAdditions()
+    check.checkImplicitParents()
     check.findMixedBlocks()
     check.verdict.guesses.sort { $0.lines.lowerBound < $1.lines.lowerBound }
     check.locateViolations()
@@ -129,9 +130,6 @@ struct TextCheck {
 
   private mutating func locateViolations() {
     guard !involved.isEmpty else { return }
-    guard involved.count <= TextCheck.violationLimit else {
-      return verdict.violations = [Violation(law: verdict.violations[0].law, reason: verdict.violations[0].reason)]
-    }
     var violations: [Int: [Int]] = [:]
     for (index, identities) in involved.enumerated() {
       for identity in Set(identities) { violations[identity, default: []].append(index) }
@@ -160,10 +158,11 @@ struct TextCheck {
     let known = result.faults.isEmpty ? [] : Set(Version.sides.flatMap { census[$0].faults.map(\.key) })
     let faults = result.faults.filter { !known.contains($0.key) }.map(\.part)
     // Copies keep both of two insertions, even if a heading or a row name then repeats.
-    let repeats = census.repeatedKeys.filter { !options.countsRepeats || result.parts[$0].kind == .entry }
-    let logRows = Set(repeats.filter(isLogRowOfBothSides))
-    for part in logRows.sorted() { noteGuess(.bothChanged, at: part) }
-    for part in faults + repeats.filter({ !logRows.contains($0) }) {
+    let repeats = census.repeatedKeys
+    let kept = Set(
+      repeats.filter { options.countsRepeats && result.parts[$0].kind != .entry || isLogRowOfBothSides($0) })
+    for part in kept.sorted() { noteGuess(.bothChanged, at: part) }
+    for part in faults + repeats.filter({ !kept.contains($0) }) {
       let own = census.identity(of: part, in: .result)
       let isRepeat = census.count(own, in: .result) > 1
       refuse(.form, .changed, isRepeat ? [own] : [own, census.parentIdentity(of: part, in: .result)])

@@ -2,7 +2,7 @@ import MoaiCRDT
 
 /// A JSON text with its value. It may have comments and trailing commas.
 package struct JSONFile {
-  private typealias Comment = (text: [UInt8], place: Int)
+  typealias Comment = (text: [UInt8], place: Int)
 
   private static let limits = JSONLimits(depth: ValueLimits.default.depth)
 
@@ -34,7 +34,7 @@ package struct JSONFile {
   }
 
   /// The text with spaces in place of comments and trailing commas.
-  private static func strict(_ bytes: [UInt8], comments: inout [Comment]) -> [UInt8] {
+  static func strict(_ bytes: [UInt8], comments: inout [Comment]) -> [UInt8] {
     var strict = bytes
     let space = UInt8(ascii: " ")
     // The offsets of the last two bytes that are neither white space nor comment.

@@ -23,10 +23,14 @@ public enum DocumentFormat: String, Sendable, CaseIterable {
     self = DocumentFormat.byExtension[String(decoding: name[dot...].dropFirst(), as: UTF8.self).lowercased()] ?? .text
   }
 
+  static func hasUnknownExtension(_ name: String) -> Bool {
+    name.utf8.last(where: "./".utf8.contains) == UInt8(ascii: ".") && DocumentFormat(fileName: name) == .text
+  }
+
   // An unknown extension is `text`, because a key such as `notes.alice` is more often prose than code.
   private static let byExtension: [String: DocumentFormat] = {
     let names: [DocumentFormat: String] = [
-      .markdown: "md markdown mdx mdc", .yaml: "yaml yml", .toml: "toml", .json: "json jsonc",
+      .markdown: "md markdown mdx mdc", .yaml: "yaml yml", .toml: "toml", .json: "json jsonc ipynb",
       .code: """
       bash c cc cjs clj cmake cpp cs css cxx dart erl ex exs fish go gradle graphql groovy h hcl hpp hs htm html java \
       jl js jsx kt kts less lua m mjs mk ml mm nix php pl pm proto ps1 py pyi r rb rs scala scss sh sql svelte svg \

@@ -35,8 +35,20 @@ extension Merger {
 
   func textOptions(_ format: DocumentFormat) -> TextOptions {
     TextOptions(
-      format: format, sameChange: sameChange, countsRepeats: countsRepeats, isRewind: isRewind,
+      format: format, trust: trust, sameChange: sameChange, countsRepeats: countsRepeats, isRewind: isRewind,
       refusesGuesses: refusesGuesses, budget: budget)
+  }
+
+  /// Takes the format of the outermost value from the name of its key.
+  package mutating func useFormat(ofKey name: String) {
+    format = DocumentFormat(fileName: name)
+    isFormatUnknown = DocumentFormat.hasUnknownExtension(name)
+  }
+
+  private var trust: TextOptions.Trust {
+    if rule == .text { return .intent }
+    if case .format? = rule { return .format }
+    return path.last.map { DocumentFormat.hasUnknownExtension($0.string) } ?? isFormatUnknown ? .lines : .format
   }
 
   /// The format of the current part. A rule names it, or else the extension of the key or of the part's field.

@@ -23,6 +23,8 @@ package struct Merger {
   package var run: TypedRun?
   /// The format of the outermost value, if that is a text.
   package var format = DocumentFormat.text
+  /// Whether ``format`` is only a fallback, so that just a merge by lines is certain.
+  package var isFormatUnknown = false
   /// The value that the author last sent from the same base. What the write repeats of it counts once.
   package var earlierWrite: StateValue?
   /// Whether a JSON file merges strictly as its value, and has its conflicts at paths instead of lines.

@@ -122,7 +122,9 @@ enum MarkdownReader {
   }
 
   /// Adds a table's header, with its other lines below it. Returns the index after the table.
-  private static func addTable(at start: Int, before end: Int, of tokens: LineTokens, to builder: inout OutlineBuilder) -> Int {
+  private static func addTable(at start: Int, before end: Int, of tokens: LineTokens, to builder: inout OutlineBuilder)
+    -> Int
+  {
     let header = tokens[start]
     builder.add(
       .line, header.asText(isVerbatim: false), line: start, rank: OutlineBuilder.rank(atIndent: header.indent))

@@ -30,6 +30,8 @@ struct Outline {
     var hasWord = true
     /// Whether it is a row whose name is a date or a time. A log can have several rows with that name.
     var isLogRow = false
+    /// Whether it is a verbatim block with the elements of a value in brackets.
+    var isCollection = false
     /// The number of a numbered step.
     var number: Int?
     /// Its own line, without indentation and step number.
@@ -53,11 +55,18 @@ struct Outline {
     let key: Digest
   }
 
+  /// A TOML table, with a digest of each prefix of its dotted name.
+  struct Table {
+    let part: Int
+    let prefixes: [Digest]
+  }
+
   /// The text, as numbers of a ``LineTable``.
   let lines: [Int]
   /// The root is part 0.
   let parts: [Part]
   let faults: [Fault]
+  let tables: [Table]
 
   func children(of part: Int) -> UnfoldSequence<Int, Int> {
     sequence(state: part + 1) { [parts] next in
@@ -81,6 +90,7 @@ struct OutlineBuilder {
   private(set) var parts: [Outline.Part]
   private var open: [(part: Int, rank: Int)] = [(0, Int.min)]
   private var faults: [Outline.Fault] = []
+  var tables: [Outline.Table] = []
 
   init(lineCount: Int) {
     parts = [Outline.Part(kind: .root, line: 0, hasLine: false, text: Digest(0), name: Digest(0), content: Digest(0))]
@@ -109,11 +119,14 @@ struct OutlineBuilder {
   }
 
   /// Adds a block with the lines of a range that are not blank.
-  mutating func addBlock(_ kind: Outline.Part.Kind, _ range: Range<Int>, of tokens: LineTokens, rank: Int) {
+  mutating func addBlock(
+    _ kind: Outline.Part.Kind, _ range: Range<Int>, of tokens: LineTokens, rank: Int, isCollection: Bool = false
+  ) {
     // A block and its lines take two levels.
     while open.count >= OutlineBuilder.depthLimit { close() }
     guard let first = range.first(where: { tokens[$0].kind != .blank }) else { return }
-    add(kind, nil, line: first, rank: rank)
+    let block = add(kind, nil, line: first, rank: rank)
+    parts[block].isCollection = isCollection
     for line in first..<range.upperBound {
       let token = tokens[line]
       if token.kind != .blank { add(.line, token.asText(isVerbatim: kind == .verbatim), line: line, rank: .max) }
@@ -157,7 +170,7 @@ struct OutlineBuilder {
   consuming func finish(lines: [Int]) -> Outline {
     closeAll()
     parts[0].end = parts.count
-    return Outline(lines: lines, parts: parts, faults: faults)
+    return Outline(lines: lines, parts: parts, faults: faults, tables: tables)
   }
 
   private mutating func close() {

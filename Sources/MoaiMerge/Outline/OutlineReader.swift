@@ -26,8 +26,10 @@ struct LineToken {
   let marker: UInt8
   /// In YAML and TOML, whether the line starts a value that later lines can continue.
   var opensValue = false
-  /// In YAML, whether the value starts with an anchor or is an alias.
-  var hasAnchor = false
+  /// In YAML, the offset of the value in the trimmed line.
+  var valueOffset = 0
+  /// In YAML, whether the value starts with an anchor, an alias, a tag, a bracket or a quotation mark.
+  var hasSyntax = false
   /// In YAML and TOML, whether a mapping in braces has one key twice.
   var repeatsInlineKey = false
   /// In Markdown, whether the line ends with a colon or is emphasized as a whole, so that it can label a list.

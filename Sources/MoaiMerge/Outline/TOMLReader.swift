@@ -22,7 +22,7 @@ enum TOMLReader {
   /// The dotted name of a key or table, as a digest of each of its prefixes.
   ///
   /// - Parameter table: the digest of the table that a key is in.
-  private static func name(in body: Bytes, below table: Digest = Digest(0)) -> (prefixes: [Digest], end: Int) {
+  static func name(in body: Bytes, below table: Digest = Digest(0)) -> (prefixes: [Digest], end: Int) {
     var prefixes: [Digest] = []
     var offset = body.has("[", at: 0) ? (body.has("[", at: 1) ? 2 : 1) : 0
     while true {
@@ -63,6 +63,7 @@ enum TOMLReader {
         let part = builder.add(
           token.kind == .table ? .entry : .record, token, line: index, rank: 1 + tables.count, isSection: true)
         let prefixes = tokens.withBody(of: index) { name(in: $0).prefixes }
+        builder.tables.append(.init(part: part, prefixes: prefixes))
         let scope = tables.last?.scope ?? 0
         if !definitions.add(prefixes, as: token.kind, in: scope) { builder.noteFault() }
         tables.append((prefixes[prefixes.count - 1], token.kind == .table ? scope : part))
@@ -91,9 +92,12 @@ enum TOMLReader {
       tokens.withBody(of: end) { value.scan($0) }
       end += 1
     }
-    builder.addBlock(.verbatim, start + 1..<end, of: tokens, rank: .max - 1)
+    builder.addBlock(.verbatim, start + 1..<end, of: tokens, rank: .max - 1, isCollection: !hasString)
     if !hasString { builder.noteMissingCommas(in: start + 1..<end, of: tokens) }
-    if value.isOpen { builder.noteFault() }
+    // A key inside an array means that its closing bracket has moved.
+    if value.isOpen || !hasString && (start + 1..<end).contains(where: { tokens[$0].kind == .entry }) {
+      builder.noteFault()
+    }
     return end
   }
 

@@ -14,7 +14,8 @@ enum YAMLReader {
       token.size = token.indent + (colon == nil ? 0 : start)
       let value = rest.rest(from: colon.map { $0 + 1 } ?? 0).trimmed
       token.opensValue = hasValue(value)
-      token.hasAnchor = token.kind != .plain && (value.has("&", at: 0) || value.has("*", at: 0))
+      token.valueOffset = body.count - value.count
+      token.hasSyntax = value.first.map("&*![{\"'".utf8.contains) ?? false
       token.repeatsInlineKey =
         (value.has("{", at: 0) || value.has("[", at: 0)) && value.repeatsInlineKey(endingWith: ":")
       guard let colon else { return }
@@ -55,10 +56,13 @@ enum YAMLReader {
     // By parent, the rank that all its keys or items must have.
     var ranks: [Int?] = []
     var anchors: Set<Digest> = []
+    var scalars: [Int] = []
     func add(_ kind: Outline.Part.Kind, _ token: LineToken?, line: Int, rank: Int) {
       let part = builder.add(kind, token, line: line, rank: rank)
       while ranks.count < part { ranks.append(nil) }
       if exchange(&ranks[builder.parts[part].parent], with: rank) ?? rank != rank { builder.noteFault() }
+      let parent = builder.parts[builder.parts[part].parent]
+      if parent.kind == .entry, tokens[parent.line].opensValue { builder.noteFault() }
     }
     var index = range.lowerBound
     while index < range.upperBound {
@@ -71,41 +75,48 @@ enum YAMLReader {
         add(.record, nil, line: index, rank: rank(of: index).rank)
         add(.entry, token, line: index, rank: OutlineBuilder.rank(atIndent: token.size))
       case .item, .entry: add(token.kind == .item ? .item : .entry, token, line: index, rank: rank(of: index).rank)
-      default: builder.add(.line, token, line: index, rank: rank(of: index).rank, isSection: token.kind == .rule)
-      }
-      if token.hasAnchor, !tokens.withBody(of: index, { resolvesAlias($0, &anchors) }) {
-        builder.noteFault()
+      case .rule:
+        builder.add(.line, token, line: index, rank: rank(of: index).rank, isSection: true)
+        anchors = []
+      default: scalars.append(builder.add(.line, token, line: index, rank: rank(of: index).rank))
       }
       if token.repeatsInlineKey { builder.noteFault() }
-      if token.opensValue {
-        while let next = tokens.next(after: end - 1), next < range.upperBound, tokens[next].indent > token.size {
-          end = next + 1
-        }
-        addValue(index..<end, of: tokens, to: &builder)
+      if token.opensValue || token.hasSyntax {
+        end = addValue(at: index, before: range.upperBound, of: tokens, anchors: &anchors, to: &builder)
       }
       index = end
     }
+    // A value on its own line cannot have keys or items beside it. The directives of a template look like this.
+    for part in scalars where ranks.dropFirst(builder.parts[part].parent).first.flatMap(\.self) != nil {
+      builder.noteFault(at: part)
+    }
   }
 
-  private static func addValue(_ range: Range<Int>, of tokens: LineTokens, to builder: inout OutlineBuilder) {
-    guard range.count > 1 else { return }
-    let isFlow = tokens.withBody(of: range.lowerBound) {
-      $0.has("[", at: $0.count - 1) || $0.has("{", at: $0.count - 1)
+  /// Checks the value that starts on a line, adds its further lines, and returns the index after them.
+  private static func addValue(
+    at start: Int, before limit: Int, of tokens: LineTokens, anchors: inout Set<Digest>,
+    to builder: inout OutlineBuilder
+  ) -> Int {
+    let token = tokens[start]
+    guard token.hasSyntax || tokens.next(after: start).map({ tokens[$0].indent > token.size }) == true else {
+      return start + 1
     }
-    builder.addBlock(.verbatim, range.dropFirst(), of: tokens, rank: .max - 1)
-    if isFlow { builder.noteMissingCommas(in: range.dropFirst(), of: tokens) }
-  }
-
-  /// Notes the anchor that a line defines. Returns false if its value is an alias without an anchor.
-  private static func resolvesAlias(_ body: Bytes, _ anchors: inout Set<Digest>) -> Bool {
-    var start = body.has("-", at: 0) ? body.skipping(from: 1, while: \.isBlank) : 0
-    if let colon = endOfKey(in: body.rest(from: start)) {
-      start = body.skipping(from: start + colon + 1, while: \.isBlank)
+    var value = tokens.withBody(of: start) { YAMLValue($0.rest(from: token.valueOffset)) }
+    var end = start + 1
+    while token.opensValue, let next = tokens.next(after: end - 1), next < limit,
+      tokens[next].indent > token.size || value.isOpen && tokens[next].kind != .rule
+    {
+      tokens.withBody(of: next) { value.add($0, tokens[next]) }
+      end = next + 1
     }
-    guard body.has("&", at: start) || body.has("*", at: start) else { return true }
-    let name = Digest(body.part(start + 1..<body.skipping(from: start) { !$0.isBlank }))
-    if body.has("&", at: start) { anchors.insert(name) }
-    return anchors.contains(name)
+    // YAML allows a second anchor of one name, but common parsers refuse it.
+    let resolves = value.references.allSatisfy {
+      $0.isAlias ? anchors.contains($0.name) : anchors.insert($0.name).inserted
+    }
+    if !value.isWellFormed || !resolves { builder.noteFault() }
+    builder.addBlock(.verbatim, start + 1..<end, of: tokens, rank: .max - 1, isCollection: value.isCollection)
+    if value.isCollection { builder.noteMissingCommas(in: start + 1..<end, of: tokens) }
+    return end
   }
 }
 

@@ -84,7 +84,9 @@ struct SequenceMerge<Element: Hashable> {
     // A diff cannot tell where an edit ends and an insertion begins, so the other side's edit may contain this one.
     for neighbour in neighbours where neighbour.onlyEditor == editor.other && neighbour.touches(region) {
       let added = sides[editor.other][neighbour.ranges[editor.other]]
-      guard added.count > neighbour.ranges.base.count, added.containsRun(step.elements) else { continue }
+      guard options.areLines || added.count > neighbour.ranges.base.count, added.containsRun(step.elements) else {
+        continue
+      }
       step.duplicate = editor == .stored ? region.ranges.stored : neighbour.ranges.stored
       step.elements = []
     }

@@ -1,11 +1,11 @@
 package import MoaiCRDT
 
-/// Merges a file for version control. It always gives a text, and it never guesses: the rule `lines` applies.
+/// Merges a file for version control. It always gives a text, in which each guess is a conflict.
 package struct FileMerge {
   /// The text that replaces a conflict.
-  package enum Style {
-    /// Both versions between git's conflict markers.
-    case markers
+  package enum Style: Equatable {
+    /// Both versions between git's conflict markers, which have this many characters.
+    case markers(size: Int)
     /// Our block and then theirs, each whole.
     case bothBlocks
   }
@@ -21,6 +21,7 @@ package struct FileMerge {
 
   /// - Parameters:
   ///   - base: nil if both sides added the file.
+  ///   - format: ``DocumentFormat/text`` means that the format is unknown, as for a makefile.
   ///   - rules: rules for the value of a JSON file.
   package init(
     base: UTF8String?, ours: UTF8String, theirs: UTF8String, format: DocumentFormat, style: Style,
@@ -28,54 +29,57 @@ package struct FileMerge {
   ) {
     let strings = Sides(base: base ?? "", stored: ours, written: theirs)
     let texts = strings.map { Array($0.string.utf8) }
-    var conventions = TextConventions(texts)
-    let draft: Draft
-    if format == .json || base == nil && style == .markers {
-      let outcomes = MergeConflict.Side.allCases.map { side in
-        DocumentMerge(prefer: side).merge(
-          base: format == .json ? .string(strings.base) : .none, stored: .string(ours), written: .string(theirs),
-          rules: rules.refusingGuesses, format: format)
-      }
-      let results = zip(outcomes, [ours, theirs]).map { Array(($0.value?.text ?? $1).string.utf8) }
-      conventions = TextConventions(Sides(base: results[0], stored: results[0], written: results[1]))
-      draft = Draft(differencesOf: conventions.texts, undecided: outcomes[0].dropped)
-    } else {
-      let budget = MergeBudget(forBytes: max(ours.count, theirs.count))
-      draft = TextMerge(texts, options: TextOptions(format: format, refusesGuesses: true, budget: budget)).draft
+    let conventions = TextConventions(texts)
+    let table = LineTable(expectingBytes: ours.count)
+    var diff = SequenceDiff()
+    let plain = PlainMerge(conventions.texts.map(table.lines), diff: &diff).draft(in: table)
+    let options = TextOptions(
+      format: format, trust: style == .bothBlocks ? .intent : format == .text ? .lines : .format, refusesGuesses: true,
+      acceptsPlainMerge: true, budget: MergeBudget(forBytes: max(ours.count, theirs.count)))
+    var draft =
+      (format == .json ? FileMerge.draft(ofJSON: conventions.texts, beside: plain, rules: rules) : nil)
+      ?? (base == nil && style != .bothBlocks ? plain : TextMerge(texts, options: options).draft)
+    guard case .markers(let size) = style else {
+      text = conventions.finishing(
+        draft.render { table.bytes(of: PlainMerge($1.map(table.lines), diff: &diff).union) }.text)
+      conflictCount = draft.conflicts.count
+      return
     }
-    func marker(_ text: String) -> [UInt8] { text.utf8 + conventions.lineBreak }
-    let rendered = draft.render { _, choice in
-      guard style == .markers else { return choice.diverge ? choice.stored + choice.written : choice.changed }
-      return marker("<<<<<<< ours") + choice.stored + marker("=======") + choice.written + marker(">>>>>>> theirs")
+    if draft.conflicts.contains(where: { $0.reason == .tooComplex }), format != .json { draft = plain }
+    draft = draft.narrowed()
+    // A person edits the file either way. Git's conflicts serve better if ours are much larger.
+    if !draft.conflicts.isEmpty, !plain.conflicts.isEmpty, case let narrow = plain.narrowed(),
+      2 * narrow.disputedBytes < draft.disputedBytes, rules.isEmpty
+    {
+      draft = narrow
     }
-    text = conventions.finishing(rendered.text)
+    text = draft.text(withMarkersOfSize: size, conventions: conventions)
     conflictCount = draft.conflicts.count
   }
-}
 
-extension Draft {
-  /// A conflict wherever the two sides differ.
-  ///
-  /// - Parameter undecided: conflicts that need a place even if the sides are equal, as when both added 1 to a number.
-  fileprivate init(differencesOf texts: Sides<[UInt8]>, undecided: [MergeConflict]) {
-    self.init()
-    let table = LineTable(expectingBytes: texts.stored.count)
-    let lines = texts.map(table.lines)
+  /// Merges a JSON file as its value. Nil unless each version parses, or is an empty base.
+  private static func draft(ofJSON texts: Sides<[UInt8]>, beside plain: Draft, rules: MergeRules) -> Draft? {
+    guard texts.all.dropFirst(texts.base.allSatisfy(\.isSpace) ? 1 : 0).allSatisfy({ JSONFile($0) != nil }) else {
+      return nil
+    }
+    let values = texts.map { StateValue.string(UTF8String(bytes: $0)) }
+    func merge(_ side: MergeConflict.Side, _ rules: MergeRules) -> (text: [UInt8], conflicts: [MergeConflict]) {
+      let outcome = DocumentMerge(prefer: side)
+        .merge(base: values.base, stored: values.stored, written: values.written, rules: rules, format: .json)
+      return (outcome.value?.text.map { Array($0.string.utf8) } ?? texts[side], outcome.dropped + outcome.conflicts)
+    }
+    if plain.conflicts.isEmpty, case let guessing = merge(.stored, rules), guessing.conflicts.isEmpty,
+      JSONFile(guessing.text)?.value == JSONFile(plain.render { $1.stored }.text)?.value
+    {
+      return Draft(text: guessing.text)
+    }
+    let ours = merge(.stored, rules.refusingGuesses)
+    guard let conflict = ours.conflicts.first else { return Draft(text: ours.text) }
+    var draft = Draft()
     var diff = SequenceDiff()
-    var hunks = diff.hunks(from: lines.stored, to: lines.written)
-    if hunks.isEmpty, let conflict = undecided.first {
-      let line = (conflict.line ?? 1) - 1
-      let range = (line..<line + 1).clamped(to: lines.stored.indices)
-      hunks = [Hunk(old: range, new: range)]
-    }
-    var done = 0
-    for hunk in hunks {
-      add(table.bytes(of: lines.stored[done..<hunk.old.lowerBound]))
-      let choice = Sides(base: [], stored: lines.stored[hunk.old], written: lines.written[hunk.new])
-      add(choice.map(table.bytes), to: conflicts.count)
-      conflicts.append(Conflict(reason: .changed, storedLines: hunk.old))
-      done = hunk.old.upperBound
-    }
-    add(table.bytes(of: lines.stored[done...]))
+    draft.addDifferences(
+      of: Sides(base: [], stored: ours.text, written: merge(.written, rules.refusingGuesses).text),
+      ifEqual: (conflict.line ?? 1) - 1..<(conflict.line ?? 1), diff: &diff)
+    return draft
   }
 }

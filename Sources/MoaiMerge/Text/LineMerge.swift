@@ -8,14 +8,16 @@ struct LineMerge {
   private let table: LineTable
   private let options: TextOptions
   private let sequence: SequenceMerge<Int>
+  let plain: PlainMerge
 
   init(_ lines: Sides<[Int]>, in table: LineTable, options: TextOptions) {
     self.table = table
     self.options = options
-    let hunks = [lines.stored, lines.written].map { side in
-      options.budget.diff.hunks(from: lines.base, to: side).flatMap {
-        table.pairingLines(of: $0, lines.base, side, budget: options.budget)
-      }
+    let sides = [lines.stored, lines.written]
+    let diffs = sides.map { options.budget.diff.hunks(from: lines.base, to: $0) }
+    plain = PlainMerge(lines, stored: diffs[0], written: diffs[1])
+    let hunks = zip(diffs, sides).map { diff, side in
+      diff.flatMap { table.pairingLines(of: $0, lines.base, side, budget: options.budget) }
     }
     sequence = SequenceMerge(
       lines, stored: hunks[0], written: hunks[1],
@@ -27,6 +29,9 @@ struct LineMerge {
 
   /// See ``SequenceMerge/hasOverlap``.
   var hasOverlap: Bool { sequence.hasOverlap }
+
+  /// The merged lines, with the stored side of each conflict.
+  var result: [Int] { sequence.result() }
 
   /// The changed lines of the base.
   var changes: [Range<Int>] { sequence.steps.map(\.ranges.base) }

@@ -5,7 +5,7 @@ import MoaiCRDT
 struct TextConventions {
   /// The texts in the merged conventions, without a byte order mark. Every line has a line break.
   private(set) var texts: Sides<[UInt8]>
-  private let hasMark: Bool
+  let hasMark: Bool
   private let endsLine: Bool
   let lineBreak: [UInt8]
 

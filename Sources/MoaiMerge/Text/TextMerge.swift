@@ -1,24 +1,11 @@
 import MoaiCRDT
 
-/// How one text merges.
-struct TextOptions {
-  var format: DocumentFormat
-  var sameChange = DocumentMerge.SameChange.standard
-  /// See ``Merger/countsRepeats``.
-  var countsRepeats = false
-  /// See ``Merger/isRewind``.
-  var isRewind = false
-  /// Set by the rule ``MergeRule/lines``.
-  var refusesGuesses = false
-  var budget = MergeBudget()
-}
-
 /// Merges a text: it proposes a merge by lines, then one by outline, and takes the best that passes the check.
 ///
 /// The conflicts of the chosen ``draft`` do not depend on how they are settled, so a settlement finds them again.
 final class TextMerge {
-  /// How often the conflicts of a merge by lines grow to cover violations, before they become one conflict.
-  private static let widenings = 2
+  /// How often the conflicts of a merge by lines grow to cover violations.
+  private static let widenings = 3
   /// The lines from which the check first tries only the surroundings of the changes.
   private static let abridgedLineCount = 64
 
@@ -35,6 +22,13 @@ final class TextMerge {
   /// The guesses of a draft without conflicts.
   private var verdict = TextCheck.Verdict()
   private var isWholeConflict = false
+  private var plain: PlainMerge
+  /// The surroundings of the changes, if the check has read only those, and all lines of the result.
+  private var abridged: (evidence: Certainty.Evidence, merged: [Int])?
+  /// The syntax of both sides, if they are JSON. A name need not say so.
+  private lazy var jsonSides = JSONSyntax(conventions.texts.stored).flatMap { stored in
+    JSONSyntax(conventions.texts.written).map { (stored, $0) }
+  }
   private let unspent: MergeBudget
 
   /// - Parameter earlier: returns the author's earlier write from the same base. It is called only if that can matter.
@@ -45,6 +39,7 @@ final class TextMerge {
     self.options = options
     unspent = options.budget.copy()
     lines = conventions.texts.map(table.lines)
+    plain = PlainMerge(Sides(repeating: lines.changed), stored: [], written: [])
     guard lines.base != lines.stored, lines.base != lines.written else {
       draft.add(conventions.texts.changed)
       return
@@ -59,6 +54,7 @@ final class TextMerge {
       byLines = LineMerge(lines, in: table, options: options)
       repeated = lines.stored.starts(of: Array(advanced.repeated), limit: 1).map { $0..<$0 + advanced.repeated.count }
     }
+    plain = byLines.plain
     choose(byLines)
     draft.duplicates = repeated + draft.duplicates
   }
@@ -70,19 +66,60 @@ final class TextMerge {
   ///   - findsGuesses: false if a conflict stays open, so that nothing is stored.
   func result(choosing sides: [MergeConflict.Side], findsGuesses: Bool) -> (text: [UInt8], combined: [CombinedLines]) {
     let rendered = draft.render { $1[sides[$0]] }
+    guard draft.conflicts.isEmpty || findsGuesses && !isWholeConflict else {
+      return (conventions.finishing(rendered.text), [])
+    }
     // This check depends on the choices, so it must not use up the budget of the value's other parts.
-    let guesses =
+    let verdict =
       draft.conflicts.isEmpty
-      ? verdict.guesses
-      : !findsGuesses || isWholeConflict
-        ? []
-        : check(rendered, of: draft, words: OutlineWords(table, base: baseOutline, budget: unspent)).guesses
-    let merged = guesses.isEmpty ? [] : table.lines(of: rendered.text)
+      ? verdict : check(rendered, of: draft, words: OutlineWords(table, base: baseOutline, budget: unspent))
+    let merged = abridged?.merged ?? table.lines(of: rendered.text)
+    var guesses = verdict.guesses
+    if !verdict.violations.isEmpty || !options.refusesGuesses && certainty(of: merged, from: draft).isGuess {
+      let collisions = verdict.violations.isEmpty ? plain.collisions(combinedIn: draft) : plain.collisions
+      var listed = Set(guesses.lazy.flatMap(\.lines))
+      for place in plain.locate(collisions, in: merged, diff: &unspent.diff)
+      where !place.contains(where: listed.contains) {
+        guesses.append((.bothChanged, place))
+        listed.formUnion(place)
+      }
+      guesses.sort { $0.lines.lowerBound < $1.lines.lowerBound }
+    }
     let combined = guesses.map {
       CombinedLines(
         reason: $0.reason, line: $0.lines.lowerBound + 1, text: table.bytes(of: merged[$0.lines].prefix(200)))
     }
     return (conventions.finishing(rendered.text), combined)
+  }
+
+  /// Why the draft is certain, a guess or refused. Tests print it when they fail.
+  var explanation: String {
+    let merged = table.lines(of: draft.render { $1.stored }.text)
+    guard draft.conflicts.isEmpty else {
+      return "refused: \(plain.collisions.count) collisions, broken laws \(verdict.violations.map(\.law))"
+    }
+    return "\(certainty(of: merged, from: draft)), and the check lists \(verdict.guesses.map(\.reason.rawValue))"
+  }
+
+  private func certainty(of merged: [Int], from draft: Draft, read outline: Outline? = nil) -> Certainty {
+    Certainty.of(merged, from: draft, beside: plain, in: table, options: options) {
+      abridged?.evidence
+        ?? .init(versions: outlines, result: outline ?? reader.outline(of: merged), wholeBase: baseOutline)
+    }
+  }
+
+  /// The violations that concern the whole text: broken JSON, and a guess that the options refuse.
+  private func violations(ofWhole merged: [Int], from draft: Draft, read outline: Outline? = nil) -> [Violation] {
+    let law: Violation.Law
+    if let (stored, written) = jsonSides, JSONSyntax(table.bytes(of: merged))?.isAsValid(as: stored, written) != true {
+      law = .form
+    } else if options.refusesGuesses, certainty(of: merged, from: draft, read: outline).isGuess {
+      law = .guess
+    } else {
+      return []
+    }
+    let located = plain.collisions(combinedIn: draft).map { Violation(law: law, reason: .changed, lines: [$0]) }
+    return located.isEmpty ? [Violation(law: law, reason: .changed)] : located
   }
 
   private func choose(_ byLines: LineMerge) {
@@ -94,7 +131,7 @@ final class TextMerge {
     if isLawful, verdict.guesses.isEmpty, !verdict.isMisnumbered { return }
     // An outline is useless without its check.
     var byOutline =
-      spend(checks: MergeBudget.Cost.outlineFactor, keeping: 1)
+      !(options.refusesGuesses && options.hasOnlyLines) && spend(checks: MergeBudget.Cost.outlineFactor, keeping: 1)
       ? OutlineWriter.draft(of: outlines, reader: reader, words: words, options: options) : nil
     if let clean = byOutline, clean.conflicts.isEmpty {
       let second = check(clean)
@@ -136,12 +173,26 @@ final class TextMerge {
   private func widen(_ byLines: LineMerge, covering found: [Violation]) {
     var all: [Violation] = []
     var open = found
+    let collisions = plain.collisions.map { Violation(law: .guess, reason: .changed, lines: [$0]) }
+    if options.hasOnlyLines, jsonSides == nil, !draft.conflicts.isEmpty, !plain.collisions.isEmpty, !found.isEmpty {
+      // Beside a conflict, indentation says too little about which other changes are related.
+      draft = byLines.draft(refusing: collisions)
+      if !options.refusesGuesses || options.acceptsPlainMerge { return }
+    }
     for _ in 0..<TextMerge.widenings where open.contains(where: { !$0.lines.isEmpty }) {
       all += open
+      let disputed = draft.disputed
       draft = byLines.draft(refusing: all)
-      if !draft.conflicts.isEmpty { open = check(draft).violations }
+      guard draft.disputed != disputed else { break }
+      open = check(draft).violations
     }
-    guard let violation = open.first else { return }
+    if open.contains(where: { $0.law == .form }), !plain.collisions.isEmpty {
+      draft = byLines.draft(refusing: all + collisions)
+      open = check(draft).violations
+    }
+    // Unrelated changes join a conflict only to keep the text well formed. A settlement lists any other violation.
+    let needsWhole = draft.conflicts.isEmpty || open.contains { $0.law == .form || $0.reason == .tooComplex }
+    guard needsWhole, let violation = open.first else { return }
     draft = byLines.wholeConflict(draft.conflicts.first?.reason ?? violation.reason)
     isWholeConflict = true
   }
@@ -155,8 +206,15 @@ final class TextMerge {
     else { return false }
     let versions = short.sides.map(reader.outline)
     let words = OutlineWords(table, base: versions.base, budget: options.budget)
-    let verdict = TextCheck.verdict(on: reader.outline(of: short.result), of: versions, words: words, options: options)
-    return verdict.violations.isEmpty && verdict.guesses.isEmpty && !verdict.isMisnumbered
+    let result = reader.outline(of: short.result)
+    let verdict = TextCheck.verdict(on: result, of: versions, words: words, options: options)
+    guard verdict.violations.isEmpty, verdict.guesses.isEmpty, !verdict.isMisnumbered, result.faults.isEmpty else {
+      return false
+    }
+    let merged = byLines.result
+    abridged = (.init(versions: versions, result: result, wholeBase: baseOutline), merged)
+    if !violations(ofWhole: merged, from: draft).isEmpty { abridged = nil }
+    return abridged != nil
   }
 
   /// Takes the cost of some checks from the budget, unless that would leave too little for the `keeping` next ones.
@@ -168,9 +226,11 @@ final class TextMerge {
   /// Checks a draft with each side as the winner of all its conflicts.
   private func check(_ draft: Draft) -> TextCheck.Verdict {
     var verdict = TextCheck.Verdict()
-    for side in MergeConflict.Side.allCases.prefix(draft.conflicts.isEmpty ? 1 : 2) where verdict.violations.isEmpty {
+    for side in MergeConflict.Side.allCases.prefix(draft.conflicts.isEmpty ? 1 : 2) {
       guard spend(checks: 1) else { return .tooComplex }
+      let found = verdict.violations
       verdict = check(draft.render { $1[side] }, of: draft, winner: side, words: words)
+      verdict.violations = found + verdict.violations
     }
     return verdict
   }
@@ -190,8 +250,15 @@ final class TextMerge {
       settled = draft.disputed.all + [own]
     }
     let versions = outlines
-    return TextCheck.verdict(
-      on: reader.outline(of: merged), of: versions, settled: settled, winner: winner, words: words, options: options)
+    let result = reader.outline(of: merged)
+    var verdict = TextCheck.verdict(
+      on: result, of: versions, settled: settled, winner: winner, words: words, options: options)
+    if options.acceptsPlainMerge, draft.conflicts.isEmpty ? plain.gives(merged) : options.hasOnlyLines {
+      // Where the check sees only indentation, git is right more often.
+      verdict.violations.removeAll { $0.law == .guess || options.hasOnlyLines }
+    }
+    verdict.violations += violations(ofWhole: merged, from: draft, read: result)
+    return verdict
   }
 }
 

@@ -51,13 +51,16 @@ struct MergeCommand: AsyncParsableCommand {
     let formats = files.map { DocumentFormat(fileName: $0.path) }
     let format = formats.first { $0 == .json } ?? formats.first { $0 != .text } ?? .text
     let texts = try files.map { try $0.text(limit: MergeCommand.limits.bytes) }
-    if format == .json { try checkJSON(texts, of: files) }
+    // A notebook merges as JSON, but the output and the conflicts show it as a text.
+    let isValue = format == .json && !files.contains { $0.path.lowercased().hasSuffix(".ipynb") }
+    if isValue { try checkJSON(texts, of: files) }
     var merger = Merger(sameChange: .standard) { _ in nil }
     merger.rules = rules
     merger.format = format
-    merger.treatsFilesAsValues = true
+    merger.isFormatUnknown = format == .text
+    merger.treatsFilesAsValues = isValue || format != .json
     let outcome = merger.outcome(StateValue(texts[0]), StateValue(texts[1]), StateValue(texts[2]))
-    if output.json { try output.write(json(of: outcome, in: format)) }
+    if output.json { try output.write(json(of: outcome, isValue: isValue)) }
     guard let merged = outcome.value?.stringValue else {
       for conflict in outcome.conflicts where !output.json {
         for line in DiffText.lines(of: conflict, labels: ["base", "ours", "theirs"]) { Terminal.writeError(line) }
@@ -66,7 +69,7 @@ struct MergeCommand: AsyncParsableCommand {
     }
     guard !output.json else { return }
     for line in outcome.combined.flatMap(DiffText.lines) { Terminal.writeError(line) }
-    let bytes = byteOrderMark + (format == .json ? layingOut(merged, like: texts) : merged).utf8
+    let bytes = byteOrderMark + (isValue ? layingOut(merged, like: texts) : merged).utf8
     if Terminal.isInteractive {
       for line in DiffText.lines(of: String(decoding: bytes.dropFirst(byteOrderMark.count), as: UTF8.self)) {
         try Terminal.write(line)
@@ -90,9 +93,9 @@ struct MergeCommand: AsyncParsableCommand {
   }
 
   /// With `--json`, the value of a JSON file is its parsed content.
-  private func json(of outcome: MergeOutcome, in format: DocumentFormat) -> StateValue {
+  private func json(of outcome: MergeOutcome, isValue: Bool) -> StateValue {
     var json = MergeOutcome.form.json(of: outcome)
-    if format == .json, let text = outcome.value?.stringValue { json["value"] = JSONFile(Array(text.utf8))?.value }
+    if isValue, let text = outcome.value?.stringValue { json["value"] = JSONFile(Array(text.utf8))?.value }
     return json
   }
 

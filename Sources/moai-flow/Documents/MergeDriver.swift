@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowWorkspace
 
 /// `moai-flow merge` as a git merge driver. Git treats any failure as a conflict, and then shows the file `ours`.
 struct MergeDriver {
@@ -19,26 +20,47 @@ struct MergeDriver {
   }
 
   func run(rules: MergeRules) throws(Failure) {
-    let original = try text(of: base)
-    // Git gives an empty base for a file that both sides added.
-    let merge = FileMerge(
-      base: original.count == 0 ? nil : original, ours: try text(of: ours), theirs: try text(of: theirs),
-      format: DocumentFormat(fileName: path), style: .markers, rules: rules)
-    try MergeDriver.write(merge.text, to: ours)
-    guard merge.conflictCount > 0 else { return }
-    throw Failure(.no, "\(path): " + (merge.conflictCount == 1 ? "1 conflict" : "\(merge.conflictCount) conflicts"))
+    let count = try merge(rules: rules)
+    if count > 0 { throw Failure(.no, "\(path): " + (count == 1 ? "1 conflict" : "\(count) conflicts")) }
   }
 
-  /// A file's exact bytes. Another encoding is refused, because the result would be converted.
-  private func text(of file: String) throws(Failure) -> UTF8String {
-    let limit = MergeCommand.limits.bytes
-    let data: Data?
-    do { data = try FileHandle(forReadingFrom: URL(filePath: file)).read(upToCount: limit + 1) } catch {
+  /// Writes the result to `ours`, and returns the number of conflicts.
+  private func merge(rules: MergeRules) throws(Failure) -> Int {
+    guard let original = try text(of: base), let first = try text(of: ours), let second = try text(of: theirs) else {
+      return try mergeWithGit()
+    }
+    // Git gives an empty base for a file that both sides added.
+    let merge = FileMerge(
+      base: original.count == 0 ? nil : original, ours: first, theirs: second, format: DocumentFormat(fileName: path),
+      style: .markers(size: markerSize), rules: rules)
+    try MergeDriver.write(merge.text, to: ours)
+    return merge.conflictCount
+  }
+
+  /// Merges a file that has another encoding, or is too large, by lines.
+  private func mergeWithGit() throws(Failure) -> Int {
+    let labels = ["-L", "ours", "-L", "base", "-L", "theirs"]
+    let command = ["merge-file", "--marker-size=\(markerSize)"] + labels + ["--", ours, base, theirs]
+    guard let output = try? Git(in: ".").output(command, allowing: 0...127) else {
+      throw Failure(.no, "\(path) is not a text that git can merge; merge it by hand")
+    }
+    return Int(output.status)
+  }
+
+  /// The attribute `conflict-marker-size`. Asking git for it works with a configuration that does not pass `%L`.
+  private var markerSize: Int {
+    let value = try? Git(in: ".").output(["check-attr", "-z", "conflict-marker-size", "--", path]).fields.last
+    guard let size = value.flatMap({ Int($0) }), size > 0 else { return 7 }
+    return min(size, 10_000)
+  }
+
+  /// Nil unless the file is UTF-8 text within the size limit.
+  private func text(of file: String) throws(Failure) -> UTF8String? {
+    do {
+      let data = try FileHandle(forReadingFrom: URL(filePath: file)).read(upToCount: MergeCommand.limits.bytes + 1)
+      return FileMerge.text(of: Array(data ?? Data()))
+    } catch {
       throw Failure(.usage, "\(file) cannot be read: \(error.localizedDescription)")
     }
-    guard let text = FileMerge.text(of: Array(data ?? Data())) else {
-      throw Failure(.no, "\(path) is not UTF-8 text of at most \(limit >> 20) MiB; merge it by hand")
-    }
-    return text
   }
 }

@@ -5,7 +5,7 @@ import Testing
 @testable import MoaiFlow
 @testable import MoaiMerge
 
-/// What a swarm adds to the laws of the merge. `Cases/Laws` has the cases of the merge itself.
+/// What a swarm adds to the laws of the merge. `MoaiMergeTests` has the cases of the merge itself.
 @Suite(.patience) struct MergeLawTests {
   private let blend = CombinedChange(path: .root, line: 1, reason: .bothChanged, value: "mv -r old there\n")
 
@@ -120,6 +120,7 @@ import Testing
     for (copy, text) in zip(copies, ["Hi.", "Yes?"]) { try copy.edit { $0.stringValue? += "## User\n\(text)\n" } }
     for copy in copies { try await copy.flush() }
     #expect(try await doc.value == "# Chat\n## User\nHi.\n## User\nYes?\n")
+    #expect(try await doc.ann.history(of: "doc").changes.first?.combined.map(\.value) == ["## User\n"])
   }
 
   @Test("§5.9 a copy's change lists the guess")

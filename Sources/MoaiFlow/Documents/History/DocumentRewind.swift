@@ -88,7 +88,7 @@ struct DocumentRewind {
         var merger = Merger(sameChange: .accept) { _ in .stored }
         merger.isRewind = true
         merger.rules = end.settings.settings.policy(for: key)?.merge ?? MergeRules()
-        merger.format = DocumentFormat(of: key)
+        merger.useFormat(ofKey: key.name.string)
         rewound = merger.merge(after, rewound, before)
         combined += merger.combined.prefix(DocumentResult.conflictLimit - combined.count).map(\.shortened)
         for finding in merger.dropped.prefix(max(0, RewindReport.dependentLimit - conflicts.count)) {

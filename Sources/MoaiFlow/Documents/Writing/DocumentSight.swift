@@ -55,7 +55,7 @@ extension DocumentWrite {
       return settlement.winner(of: conflict) ?? prefer
     }
     merger.rules = rules.adding(sight.rules)
-    merger.format = key.map(DocumentFormat.init(of:)) ?? .text
+    if let key { merger.useFormat(ofKey: key.name.string) }
     merger.earlierWrite = sight.earlierWrite
     merger.countsRepeats = sight.isFromCopy
     merger.run = sight.run
