@@ -143,6 +143,7 @@ class SharedThreadTests(HubTestCase):
 
     @pytest.mark.slow
     @pytest.mark.timeout(2400)
+    @pytest.mark.lengthy
     def test_many_random_histories_match_the_model(self):
         self.use_small_requests()
         for seed in range(1, 13):

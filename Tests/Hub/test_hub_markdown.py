@@ -11,8 +11,9 @@ from real_hub import RealHub
 PREFIXES = [""] * 8 + [" ", "  ", "   ", "    ", "\t", "> ", ">", "- ", "1. ", "2) ", "-\t", "*   "]
 # TITLE becomes a unique word.
 LINES = [
-    "", "", "", "TITLE", "TITLE", "# TITLE", "## TITLE #", "### TITLE", "#TITLE", "```", "```sh", "````", "~~~", "``` `",
-    "===", "---", "-", "***", "<div>", "</div>", "<script>", "</script>", "<!--", "-->", '<a b="c">', "<b>x", "<?p", "?>",
+    "", "", "", "TITLE", "TITLE", "# TITLE", "## TITLE #", "### TITLE", "#TITLE", "```", "```sh", "````", "~~~",
+    "``` `", "===", "---", "-", "***", "<div>", "</div>", "<script>", "</script>", "<!--", "-->", '<a b="c">',
+    "<b>x", "<?p", "?>",
 ]
 
 

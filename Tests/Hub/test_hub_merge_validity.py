@@ -17,7 +17,7 @@ else:
 PARSERS = {"json": json.loads, "yaml": lambda text: list(yaml.compose_all(text)), "toml": tomllib.loads}
 # KEY becomes a random name.
 FRAGMENTS = {
-    "json": ['"KEY": 1,', '"//": "KEY",', '"KEY": 18446744073709551615,', '"KEY": [\n1,\n2\n],', '"KEY": {\n"x": 1\n},'],
+    "json": ['"KEY": 1,', '"//": "KEY",', '"KEY": 18446744073709551615,', '"KEY": [\n1,\n2\n],', '"KEY": {\n"x":1\n},'],
     "yaml": [
         "KEY: 1", "KEY:\n  a: 1\n  b: 2", "KEY:\n  - one\n  - two", "KEY:\n- id: KEY\n  run: x", "KEY: &p\n  c: 3",
         "KEY: *p", "KEY: [*p, 1]", "KEY:\n  <<: *p", "KEY: |\n  first\n  second", "KEY: >-\n    deep\n    text",
