@@ -8,6 +8,7 @@ Folders, backups and exports say what they said and take new writes; no command,
 
 from __future__ import annotations
 
+import functools
 import json
 import os
 import pathlib
@@ -70,15 +71,17 @@ class Stored(unittest.TestCase):
 
     def expect_values(self, state: pathlib.Path, data: pathlib.Path, swarms: dict[str, str]) -> None:
         """The values of these swarms, by the names that they have in the folder."""
-        stored = {}
-        for old, new in swarms.items():
-            listing = self.run_program(data, "state", "list", "--values", "--limit", "1000", "--swarm", new, "--json")
-            stored[old] = {entry["state_key"]: entry for entry in json.loads(listing)["keys"]}
+
+        @functools.cache
+        def stored(swarm: str) -> dict[str, Any]:
+            listing = self.run_program(data, "state", "list", "--values", "--limit", "1000", "--swarm", swarm, "--json")
+            return {entry["state_key"]: entry for entry in json.loads(listing)["keys"]}
+
         for then in self.says(state):
             ask = then["ask"]
             if ask[:2] != ["state", "get"] or ask[4] not in swarms:
                 continue
-            now = stored[ask[4]][ask[2]]
+            now = stored(swarms[ask[4]])[ask[2]]
             for name in ("value", "crdt_type", "agent_id", "timestamp", "version"):
                 self.assertEqual(now[name], then["answer"][0][name], f"{state.name}: {ask}")
 
