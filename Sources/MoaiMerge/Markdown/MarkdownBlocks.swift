@@ -163,7 +163,12 @@ struct MarkdownBlocks {
       guard !line.isIndented else { return }
       leaf = .paragraph(start: index)
       if !definitions.isEmpty { definitions = [] }
-      if line.rest.has("[", at: 0) { definitions = line.rest + [UInt8(ascii: "\n")] }
+      guard line.rest.has("[", at: 0) else { return }
+      // Checkboxes and links are far more common than definitions, and need no copy.
+      let end = line.rest.skipping { $0 != UInt8(ascii: "]") && $0 != UInt8(ascii: "\\") }
+      if !line.rest.has("]", at: end) || line.rest.has(":", at: end + 1) {
+        definitions = line.rest + [UInt8(ascii: "\n")]
+      }
     }
   }
 
@@ -176,7 +181,7 @@ struct MarkdownBlocks {
   }
 
   private mutating func close(to depth: Int) {
-    if depth < containers.count { containers.removeLast(containers.count - depth) }
+    while depth < containers.count { containers.removeLast() }
     leaf = nil
   }
 }
