@@ -285,7 +285,7 @@ import Testing
   }
 
   @Test("in a second clone the entries that came with it work on its files; in a worktree, on the project's")
-  func clones() throws {
+  func clonesInRealTime() throws {
     let (work, clone) = (folder.path, folder.path + " 2")
     let git = GitFolder(path: work)
     try folder.write("src/a", "")
