@@ -7,6 +7,7 @@ import sys
 
 import pytest
 import yaml
+from moaiflow import MergeConflict
 from real_hub import RealHub
 
 if sys.version_info >= (3, 11):
@@ -55,7 +56,7 @@ def changed(kind, text, dice):
     return "".join(lines)
 
 
-def versions(kind, seed):
+def versions(kind, seed, fragments=4, edits=(1, 2)):
     """A base and two sides, which are all valid."""
     dice = random.Random(seed)
 
@@ -68,8 +69,8 @@ def versions(kind, seed):
     if kind == "json":
         base = edit('{\n"z": 0\n}\n', lambda text: "{\n" + "".join(fragment(kind, dice)) + text[2:], 3)
     else:
-        base = edit("", lambda text: text + "".join(fragment(kind, dice)), 4)
-    return [base, *(edit(base, lambda text: changed(kind, text, dice), dice.randint(1, 2)) for _ in range(2))]
+        base = edit("", lambda text: text + "".join(fragment(kind, dice)), fragments)
+    return [base, *(edit(base, lambda text: changed(kind, text, dice), dice.randint(*edits)) for _ in range(2))]
 
 
 @pytest.mark.parametrize("kind", PARSERS)
@@ -82,3 +83,24 @@ def test_valid_texts_merge_to_a_valid_text(kind):
             assert is_valid(kind, outcome["value"]), (seed, texts, outcome["value"])
             merged += not outcome.get("dropped")
     assert merged > 30
+
+
+@pytest.mark.parametrize("kind", PARSERS)
+def test_a_settlement_with_different_winners_gives_a_valid_text(kind):
+    mixed = 0
+    with contextlib.closing(RealHub()) as hub, contextlib.closing(hub.client) as client:
+        ann, bob = (client.swarm().join(name).state for name in ("ann", "bob"))
+        for seed in range(130):
+            key = f"{seed}.{kind}"
+            base, stored, written = versions(kind, seed, fragments=7, edits=(2, 3))
+            ann.merge(key, base)
+            read = bob.read(key)
+            ann.merge(key, stored, base=read)
+            try:
+                bob.merge(key, written, base=read)
+            except MergeConflict as error:
+                choices = [["written", "stored"][(seed + index) % 2] for index in range(len(error.conflicts))]
+                bob.settle(error, choices=choices)
+                mixed += len(choices) > 1
+            assert is_valid(kind, ann.read(key).value), seed
+    assert mixed > 0

@@ -40,6 +40,60 @@ import Testing
     #expect(outcome.value == pins("1.2", "12.0.8"))
   }
 
+  @Test("§3.12 a settlement keeps a change between the ends of a contested move")
+  func changeInsideMove() {
+    func text(_ calls: String) -> StateValue { StateValue(calls.split(separator: " ").map { "\($0)()\n" }.joined()) }
+    let outcome = DocumentMerge(prefer: .stored).merge(
+      base: text("log open read parse check save close"), stored: text("open read parse check save close log"),
+      written: text("open read decode check save log close"), format: .code)
+    #expect(outcome.value == text("open read decode check save close log"))
+  }
+
+  @Test("§3.12 a settlement keeps unrelated changes if the broken syntax has no place")
+  func changeBesideRepeatedKey() {
+    func text(first: String = "", size: Int = 1, last: String = "") -> StateValue {
+      StateValue("{\n\(first)\"a\": 0,\n\"size\": \(size),\n\"b\": 0,\n\(last)\"c\": 0\n}\n")
+    }
+    let key = "\"new\": 1,\n"
+    let outcome = DocumentMerge(prefer: .stored)
+      .merge(base: text(), stored: text(first: key), written: text(size: 2, last: "\"new\": [],\n"), format: .code)
+    #expect(outcome.value == text(first: key, size: 2))
+  }
+
+  @Test("§3.12 a settlement keeps unrelated changes if the search for reworded lines exceeds its budget")
+  func exhaustedBudget() {
+    func text(_ day: String, _ owner: String) -> StateValue { StateValue("- ship on \(day)\n- test\n- ask \(owner)\n") }
+    var merger = Merger(sameChange: .standard) { _ in .stored }
+    merger.budget.likeness = 0
+    let outcome = merger.outcome(text("Monday", "Ann"), text("Tuesday", "Ann"), text("Friday", "Ben"))
+    #expect(outcome.value == text("Tuesday", "Ben"))
+  }
+
+  @Test("§3.12 two conflicts are one if different winners would break the syntax")
+  func dependentConflicts() {
+    func text(_ first: String, _ last: String, _ unrelated: Int) -> StateValue {
+      StateValue("\(first)\nsize: 1\n\(last)\nmode: fast\nretries: \(unrelated)\n")
+    }
+    let stored = text("host: &main alpha", "backup: *main", 1)
+    let outcome = DocumentMerge(prefer: .stored).merge(
+      base: text("host: none", "backup: none", 1), stored: stored, written: text("host: beta", "backup: gamma", 2),
+      format: .yaml)
+    #expect(outcome.dropped.count == 1)
+    #expect(outcome.value == text("host: &main alpha", "backup: *main", 2))
+  }
+
+  @Test("§3.12 a settlement is refused if only three of its winners together break the syntax")
+  func threeDependentConflicts() {
+    func text(_ values: String...) -> StateValue {
+      StateValue(values.enumerated().map { "key\($0): \($1)\nfixed\($0): 1\n" }.joined())
+    }
+    // This gives up both anchors, and keeps the alias.
+    var merger = Merger(sameChange: .standard) { [3, 5].contains($0.line) ? .written : .stored }
+    merger.format = .yaml
+    let outcome = merger.outcome(text("a", "b", "c", "d"), text("e", "&x f", "&x g", "*x"), text("h", "i", "j", "k"))
+    #expect(outcome.value == .none && outcome.conflicts.count == 4 && outcome.dropped.isEmpty)
+  }
+
   @Test("§3.12 an ID stays if each side removes another of its two items")
   func removedDuplicates() {
     let first: StateValue = ["id": 1, "by": "ann"]

@@ -21,8 +21,10 @@ struct TextCheck {
     /// Whether steps that each side has numbered in sequence are out of sequence. That breaks no law.
     var isMisnumbered = false
 
-    /// The budget did not suffice for the check.
-    static let tooComplex = Verdict(violations: [Violation(law: .identity, reason: .tooComplex)])
+    var isMalformed: Bool { violations.contains { $0.law == .form } }
+
+    /// The budget did not suffice for any check, so the text may be malformed.
+    static let tooComplex = Verdict(violations: [Violation(law: .form, reason: .tooComplex)])
   }
 
   /// The most violations that a verdict lists.
@@ -51,7 +53,13 @@ struct TextCheck {
     words: OutlineWords, options: TextOptions
   ) -> Verdict {
     var check = TextCheck(census: PartCensus(versions, result: result), words: words, options: options)
-    guard check.census.findRewrites(using: words) else { return .tooComplex }
+    guard check.census.findRewrites(using: words) else {
+      check.record(.identity, .tooComplex, [])
+      // The form does not depend on which parts were reworded.
+      check.checkForm()
+      check.locateViolations()
+      return check.verdict
+    }
     for (version, ranges) in zip(Version.allCases, settled) { check.noteSettled(ranges, in: version) }
     check.checkForm()
     check.checkIdentities()

@@ -19,7 +19,10 @@ extension Merger {
     let winners = zip(merge.draft.conflicts, merge.draft.conflictTexts).map { conflict, texts in
       self.conflict(conflict.reason, texts, at: conflict.storedLines)
     }
-    let result = merge.result(choosing: winners, findsGuesses: conflictCount == 0)
+    guard let result = merge.result(choosing: winners, findsGuesses: conflictCount == 0) else {
+      reopenConflicts(last: winners.count)
+      return strings.stored
+    }
     for lines in result.combined {
       noteGuess(lines.reason, line: lines.line, value: .string(UTF8String(bytes: lines.text)))
     }

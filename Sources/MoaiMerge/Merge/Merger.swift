@@ -208,6 +208,13 @@ package struct Merger {
     return side
   }
 
+  /// Reports the most recently settled conflicts as open.
+  mutating func reopenConflicts(last count: Int) {
+    conflicts += dropped.suffix(count)
+    conflictCount += count
+    dropped.removeLast(count)
+  }
+
   mutating func noteDuplicate(at span: StoredPosition.Span = .whole, isNumber: Bool = false) {
     guard duplicates.count < Merger.duplicateLimit || isNumber && !duplicates.contains(where: \.item.isNumber) else {
       return

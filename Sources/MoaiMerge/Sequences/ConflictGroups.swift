@@ -24,6 +24,10 @@ struct ConflictGroups<Element: Hashable> {
     links = Array(sequence.steps.indices)
     reasons = sequence.steps.map(\.conflict)
     isJoined = sequence.steps.map { _ in false }
+    let ends = links.filter { sequence.steps[$0].move != nil }
+    for (end, next) in zip(ends, ends.dropFirst()) where sequence.steps[end].move == sequence.steps[next].move {
+      join(end, next)
+    }
     for violation in violations { add(violation) }
     if links.count > 1, reasons.contains(where: { $0 != nil }) { joinMoves(isDistinctive) }
     for step in links.indices { links[step] = links[links[step]] }

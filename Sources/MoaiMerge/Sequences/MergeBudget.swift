@@ -19,6 +19,9 @@ final class MergeBudget {
     static let item = 5
   }
 
+  /// In the units of ``Cost``. One check of a text with 180,000 lines fits.
+  static let standardWork = 360_000
+
   var diff = SequenceDiff()
   /// The bytes that may still be compared to pair edited lines.
   var pairing = 12_000_000
@@ -26,8 +29,7 @@ final class MergeBudget {
   var likeness = 4_000_000
   /// How often the author's earlier write may still be searched for a part.
   var earlierLookups = 200
-  /// In the units of ``Cost``. One check of a text with 180,000 lines fits.
-  private(set) var work = 360_000
+  private(set) var work = MergeBudget.standardWork
 
   /// A budget that grows with the size of the values, for files above the size limit of a swarm.
   convenience init(forBytes count: Int) {

@@ -7,6 +7,8 @@ struct MergeRegion {
   var onlyRemoves: Bool
   /// Why its changes cannot be combined, unless both sides have the same result.
   var obstacle: MergeConflict.Reason?
+  /// Set for an end of a contested move. Regions with the same number form one conflict.
+  var move: Int?
 
   func touches(_ other: MergeRegion) -> Bool {
     ranges.base.upperBound == other.ranges.base.lowerBound || ranges.base.lowerBound == other.ranges.base.upperBound
@@ -17,11 +19,14 @@ extension MergeRegion {
   private struct Edit {
     let side: MergeConflict.Side
     let hunk: Hunk
-    /// The position of a later edit that must be in the same region, and the conflict between them.
-    var tie: (position: Int, reason: MergeConflict.Reason)?
+    /// The position of a later insertion that follows the lines that this edit removes.
+    var dependentInsertion: Int?
+    /// For an end of a contested move, the position of the move's last edit.
+    var endOfMove: Int?
 
-    mutating func tie(to position: Int, because reason: MergeConflict.Reason) {
-      if position > tie?.position ?? -1 { tie = (position, reason) }
+    var obstacle: MergeConflict.Reason? {
+      if endOfMove ?? -1 > dependentInsertion ?? -1 { return .moved }
+      return dependentInsertion == nil ? nil : .removed
     }
   }
 
@@ -33,14 +38,37 @@ extension MergeRegion {
     edits.sort { ($0.hunk.old.lowerBound, $0.hunk.old.upperBound) < ($1.hunk.old.lowerBound, $1.hunk.old.upperBound) }
     if options.areLines, !options.isRewind { tieInsertionsToRemovals(&edits) }
     joinContestedMoves(&edits, sides, options.isDistinctive)
-    var regions: [MergeRegion] = []
-    var growth = Sides(base: 0, stored: 0, written: 0)
-    var next = 0
-    while next < edits.count {
+    let spans = group(edits[...], growth: Sides(repeating: 0), spanningMoves: true)
+    return spans.enumerated().flatMap { number, span in
+      let ranges = span.region.ranges
+      guard options.areLines, span.region.obstacle != .tooComplex, span.edits.contains(where: { $0.endOfMove != nil }),
+        sides.stored[ranges.stored] != sides.written[ranges.written]
+      else { return [span.region] }
+      // The changes between the ends of the move are no part of its conflict.
+      let growth = ranges.map { $0.lowerBound - ranges.base.lowerBound }
+      return group(span.edits, growth: growth, spanningMoves: false).map { part in
+        var region = part.region
+        if part.edits.contains(where: { $0.endOfMove != nil }) { region.move = number }
+        return region
+      }
+    }
+  }
+
+  /// - Parameters:
+  ///   - growth: how many elements each version has gained before the first edit.
+  ///   - spanningMoves: whether one region reaches from the first end of a contested move to the last.
+  private static func group(_ edits: ArraySlice<Edit>, growth: Sides<Int>, spanningMoves: Bool)
+    -> [(region: MergeRegion, edits: ArraySlice<Edit>)]
+  {
+    var regions: [(MergeRegion, ArraySlice<Edit>)] = []
+    var growth = growth
+    var next = edits.startIndex
+    while next < edits.endIndex {
       var range = edits[next].hunk.old
       var region = MergeRegion(ranges: growth.map(range.shifted), onlyEditor: edits[next].side, onlyRemoves: true)
+      let first = next
       var last = next
-      while next < edits.count,
+      while next < edits.endIndex,
         next <= last || edits[next].hunk.old.lowerBound < range.upperBound || edits[next].hunk.old == range
       {
         let edit = edits[next]
@@ -49,14 +77,14 @@ extension MergeRegion {
         if edit.side == .stored { growth.stored += change } else { growth.written += change }
         if edit.side != region.onlyEditor { region.onlyEditor = nil }
         if !edit.hunk.new.isEmpty { region.onlyRemoves = false }
-        region.obstacle = edit.hunk.isCoarse ? .tooComplex : region.obstacle ?? edit.tie?.reason
-        last = max(last, edit.tie?.position ?? 0)
+        region.obstacle = edit.hunk.isCoarse ? .tooComplex : region.obstacle ?? edit.obstacle
+        last = max(last, edit.dependentInsertion ?? 0, spanningMoves ? edit.endOfMove ?? 0 : 0)
         next += 1
       }
       region.ranges = Sides(
         base: range, stored: region.ranges.stored.lowerBound..<range.upperBound + growth.stored,
         written: region.ranges.written.lowerBound..<range.upperBound + growth.written)
-      regions.append(region)
+      regions.append((region, edits[first..<next]))
     }
     return regions
   }
@@ -69,7 +97,7 @@ extension MergeRegion {
       guard edit.hunk.old.isEmpty, let removal = removals[edit.side.other],
         edits[removal].hunk.old.upperBound == edit.hunk.old.lowerBound
       else { continue }
-      edits[removal].tie(to: position, because: .removed)
+      edits[removal].dependentInsertion = position
     }
   }
 
@@ -110,7 +138,9 @@ extension MergeRegion {
     for (removal, insertions) in takenByBoth.values {
       guard let first = insertions.first, let last = insertions.last else { continue }
       let isSameMove = insertions.count == 2 && first != last && beginAlike(first, last)
-      if !isSameMove { edits[min(removal, first)].tie(to: max(removal, last), because: .moved) }
+      for end in isSameMove ? [] : [removal] + insertions {
+        edits[end].endOfMove = max(edits[end].endOfMove ?? 0, removal, last)
+      }
     }
   }
 }

@@ -30,6 +30,8 @@ struct SequenceMerge<Element: Hashable> {
     /// The stored elements with a change that both sides made.
     var duplicate: Range<Int>?
     var isNumber = false
+    /// See ``MergeRegion/move``.
+    var move: Int?
   }
 
   let sides: Sides<[Element]>
@@ -43,6 +45,11 @@ struct SequenceMerge<Element: Hashable> {
     self.options = options
     let regions = MergeRegion.regions(of: sides, stored: stored, written: written, options: options)
     steps = regions.indices.map { index in
+      if let move = regions[index].move {
+        let ranges = regions[index].ranges
+        return Step(
+          ranges: ranges, elements: sides.stored[ranges.stored], conflict: regions[index].obstacle, move: move)
+      }
       guard let editor = regions[index].onlyEditor else { return mergeOverlap(regions[index]) }
       return take(regions[index], from: editor, beside: regions[max(0, index - 1)...min(index + 1, regions.count - 1)])
     }

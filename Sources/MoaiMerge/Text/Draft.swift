@@ -11,7 +11,7 @@ struct Draft {
   struct Conflict {
     let reason: MergeConflict.Reason
     /// The affected lines of the stored text.
-    let storedLines: Range<Int>
+    var storedLines: Range<Int>
   }
 
   private(set) var pieces: [Piece] = []
@@ -20,6 +20,8 @@ struct Draft {
   var duplicates: [Range<Int>] = []
   /// The lines of each version that a conflict covers. A settlement decides them, so the check skips them.
   var disputed = Sides<[Range<Int>]>(repeating: [])
+  /// Whether one conflict covers all changes, so that each result is a text that an author wrote.
+  var isWholeConflict = false
 
   mutating func add(_ text: [UInt8]) { if !text.isEmpty { pieces.append(.text(text)) } }
 
@@ -50,6 +52,17 @@ struct Draft {
   }
 
   mutating func dispute(_ lines: Sides<Range<Int>>) { disputed.append(lines.map(CollectionOfOne.init)) }
+
+  /// Makes all conflicts one, so that one side wins them.
+  mutating func joinConflicts() {
+    conflicts = Array(conflicts.prefix(1))
+    for piece in exchange(&pieces, with: []) {
+      switch piece {
+      case .text(let text): add(text)
+      case .choice(_, let choice): add(choice, to: 0)
+      }
+    }
+  }
 
   /// The three texts of each conflict.
   var conflictTexts: [Sides<[UInt8]>] {

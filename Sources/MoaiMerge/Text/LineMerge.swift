@@ -84,7 +84,12 @@ struct LineMerge {
         numbers[group.first] = draft.conflicts.count
         draft.conflicts.append(.init(reason: group.reason, storedLines: step.ranges.stored))
       }
-      draft.add(texts(of: step.ranges), to: numbers[group.first] ?? 0)
+      let number = numbers[group.first] ?? 0
+      // A contested move is reported where the stored text has the line.
+      if step.move != nil, draft.conflicts[number].storedLines.isEmpty, !step.ranges.stored.isEmpty {
+        draft.conflicts[number].storedLines = step.ranges.stored
+      }
+      draft.add(texts(of: step.ranges), to: number)
       draft.dispute(step.ranges)
     }
     table.append(sequence.sides.base[done...], to: &text)
@@ -102,6 +107,7 @@ struct LineMerge {
     draft.add(texts(of: ranges), to: 0)
     draft.add(table.bytes(of: sequence.sides.base[ranges.base.upperBound...]))
     draft.dispute(ranges)
+    draft.isWholeConflict = true
     return draft
   }
 

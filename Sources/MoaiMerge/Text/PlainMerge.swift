@@ -3,7 +3,7 @@ import MoaiCRDT
 /// The three-way merge by lines that git does. Changes of the two sides collide if they overlap or touch.
 struct PlainMerge {
   let lines: Sides<[Int]>
-  /// The places that one side or both have changed, in order.
+  /// The changed regions of both sides, in order.
   private var regions: [Sides<Range<Int>>] = []
   /// The regions that the two sides have changed differently.
   private(set) var collisions: [Sides<Range<Int>>] = []
@@ -32,6 +32,9 @@ struct PlainMerge {
   }
 
   subscript(region: Sides<Range<Int>>) -> Sides<ArraySlice<Int>> { lines.map(with: region) { $0[$1] } }
+
+  /// The changed regions that do not collide.
+  var cleanRegions: [Sides<Range<Int>>] { regions.filter { !self[$0].diverge } }
 
   /// The merged lines, with both sides of each collision.
   var union: [Int] {

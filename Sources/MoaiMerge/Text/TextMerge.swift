@@ -4,8 +4,6 @@ import MoaiCRDT
 ///
 /// The conflicts of the chosen ``draft`` do not depend on how they are settled, so a settlement finds them again.
 final class TextMerge {
-  /// How often the conflicts of a merge by lines grow to cover violations.
-  private static let widenings = 3
   /// The lines from which the check first tries only the surroundings of the changes.
   private static let abridgedLineCount = 64
 
@@ -21,7 +19,6 @@ final class TextMerge {
   private(set) var draft = Draft()
   /// The guesses of a draft without conflicts.
   private var verdict = TextCheck.Verdict()
-  private var isWholeConflict = false
   private var plain: PlainMerge
   /// The surroundings of the changes, if the check has read only those, and all lines of the result.
   private var abridged: (evidence: Certainty.Evidence, merged: [Int])?
@@ -56,23 +53,25 @@ final class TextMerge {
     }
     plain = byLines.plain
     choose(byLines)
+    if hasDependentConflicts { draft.joinConflicts() }
     draft.duplicates = repeated + draft.duplicates
   }
 
-  /// The merged text and its guesses.
+  /// The merged text and its guesses. Nil if this mix of winners breaks the syntax.
   ///
   /// - Parameters:
   ///   - sides: the winner of each conflict of the draft.
   ///   - findsGuesses: false if a conflict stays open, so that nothing is stored.
-  func result(choosing sides: [MergeConflict.Side], findsGuesses: Bool) -> (text: [UInt8], combined: [CombinedLines]) {
+  func result(choosing sides: [MergeConflict.Side], findsGuesses: Bool) -> (text: [UInt8], combined: [CombinedLines])? {
     let rendered = draft.render { $1[sides[$0]] }
-    guard draft.conflicts.isEmpty || findsGuesses && !isWholeConflict else {
+    guard draft.conflicts.isEmpty || findsGuesses && !draft.isWholeConflict else {
       return (conventions.finishing(rendered.text), [])
     }
     // This check depends on the choices, so it must not use up the budget of the value's other parts.
     let verdict =
       draft.conflicts.isEmpty
       ? verdict : check(rendered, of: draft, words: OutlineWords(table, base: baseOutline, budget: unspent))
+    if verdict.isMalformed, hasSyntax, Set(sides).count > 1 { return nil }
     let merged = abridged?.merged ?? table.lines(of: rendered.text)
     var guesses = verdict.guesses
     if !verdict.violations.isEmpty || !options.refusesGuesses && certainty(of: merged, from: draft).isGuess {
@@ -96,7 +95,8 @@ final class TextMerge {
   var explanation: String {
     let merged = table.lines(of: draft.render { $1.stored }.text)
     guard draft.conflicts.isEmpty else {
-      return "refused: \(plain.collisions.count) collisions, broken laws \(verdict.violations.map(\.law))"
+      let conflicts = draft.isWholeConflict ? "as a whole" : "for \(draft.conflicts.map(\.reason.rawValue))"
+      return "refused \(conflicts): \(plain.collisions.count) collisions, broken laws \(verdict.violations.map(\.law))"
     }
     return "\(certainty(of: merged, from: draft)), and the check lists \(verdict.guesses.map(\.reason.rawValue))"
   }
@@ -146,13 +146,34 @@ final class TextMerge {
       byOutline = nil
     }
     if isLawful { return }
-    widen(byLines, covering: (first ?? check(draft)).violations)
+    let widener = ConflictWidener(
+      merge: byLines, options: options, readsOnlyIndentation: options.hasOnlyLines && jsonSides == nil,
+      check: { self.check($0).violations }, canAffordTrial: { self.canAffordTrial })
+    draft = widener.widen(draft, covering: (first ?? check(draft)).violations)
     if let byOutline, byOutline.disputedBytes < draft.disputedBytes, !splitsMove(byOutline),
       check(byOutline).violations.isEmpty
     {
       draft = byOutline
     }
   }
+
+  /// Whether different winners for two conflicts can break the syntax, as when each conflict has one of two brackets.
+  private var hasDependentConflicts: Bool {
+    // The driver leaves its conflicts to a person, who edits the whole file.
+    guard draft.conflicts.count > 1, !options.acceptsPlainMerge, hasSyntax else { return false }
+    // Any two indices differ in some bit, so these trials give each pair of conflicts both mixed outcomes.
+    for bit in 0..<Int.bitWidth - (draft.conflicts.count - 1).leadingZeroBitCount {
+      for parity in 0...1 where canAffordTrial && spend(checks: 1) {
+        let rendered = draft.render { conflict, texts in (conflict >> bit) & 1 == parity ? texts.stored : texts.written
+        }
+        if check(rendered, of: draft, words: words).isMalformed { return true }
+      }
+    }
+    return false
+  }
+
+  /// Whether programs parse the text, so that it must stay well formed.
+  private var hasSyntax: Bool { options.format == .yaml || options.format == .toml || jsonSides != nil }
 
   /// Whether a conflict holds a unique line that a side has outside that conflict.
   ///
@@ -167,34 +188,6 @@ final class TextMerge {
           && MergeConflict.Side.allCases.contains { counts[$0][line] == 1 && !held[$0].contains(line) }
       }
     }
-  }
-
-  /// Grows the conflicts of the merge by lines until the rest of it is lawful, whichever side wins them.
-  private func widen(_ byLines: LineMerge, covering found: [Violation]) {
-    var all: [Violation] = []
-    var open = found
-    let collisions = plain.collisions.map { Violation(law: .guess, reason: .changed, lines: [$0]) }
-    if options.hasOnlyLines, jsonSides == nil, !draft.conflicts.isEmpty, !plain.collisions.isEmpty, !found.isEmpty {
-      // Beside a conflict, indentation says too little about which other changes are related.
-      draft = byLines.draft(refusing: collisions)
-      if !options.refusesGuesses || options.acceptsPlainMerge { return }
-    }
-    for _ in 0..<TextMerge.widenings where open.contains(where: { !$0.lines.isEmpty }) {
-      all += open
-      let disputed = draft.disputed
-      draft = byLines.draft(refusing: all)
-      guard draft.disputed != disputed else { break }
-      open = check(draft).violations
-    }
-    if open.contains(where: { $0.law == .form }), !plain.collisions.isEmpty {
-      draft = byLines.draft(refusing: all + collisions)
-      open = check(draft).violations
-    }
-    // Unrelated changes join a conflict only to keep the text well formed. A settlement lists any other violation.
-    let needsWhole = draft.conflicts.isEmpty || open.contains { $0.law == .form || $0.reason == .tooComplex }
-    guard needsWhole, let violation = open.first else { return }
-    draft = byLines.wholeConflict(draft.conflicts.first?.reason ?? violation.reason)
-    isWholeConflict = true
   }
 
   /// Whether the surroundings of the changes pass the check without any finding.
@@ -217,10 +210,14 @@ final class TextMerge {
     return abridged != nil
   }
 
+  /// Optional checks leave half of the budget to the required ones, and to the value's other parts.
+  private var canAffordTrial: Bool { options.budget.work - 2 * checkCost >= MergeBudget.standardWork / 2 }
+
+  private var checkCost: Int { lines.stored.count + lines.written.count + MergeBudget.Cost.check }
+
   /// Takes the cost of some checks from the budget, unless that would leave too little for the `keeping` next ones.
   private func spend(checks: Int, keeping: Int = 0) -> Bool {
-    let cost = lines.stored.count + lines.written.count + MergeBudget.Cost.check
-    return options.budget.work >= (checks + keeping) * cost && options.budget.spend(checks * cost)
+    options.budget.work >= (checks + keeping) * checkCost && options.budget.spend(checks * checkCost)
   }
 
   /// Checks a draft with each side as the winner of all its conflicts.
