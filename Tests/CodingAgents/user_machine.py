@@ -53,6 +53,7 @@ class Machine:
         self.model = MockModel(self.root / "requests.jsonl")
         self.environment = {
             "HOME": str(self.home),
+            "MOAI_FLOW_TEST_HOOK_TIMEOUT_MS": "30000",
             "PATH": f"{self.root}/bin:/usr/bin:/bin",
             "TMPDIR": str(temporary),
             "LANG": "C.UTF-8",

@@ -32,7 +32,7 @@ struct MoaiFlowProcess {
     self.folder = folder.path + "/data"
     environment = [
       "MOAI_FLOW_DATA": self.folder, "MOAI_FLOW_AGENT": "alice", "COLUMNS": "80",
-      "XDG_DATA_HOME": folder.path + "/share",
+      "XDG_DATA_HOME": folder.path + "/share", "MOAI_FLOW_TEST_HOOK_TIMEOUT_MS": "30000",
     ]
   }
 

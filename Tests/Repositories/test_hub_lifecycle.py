@@ -115,6 +115,7 @@ class NetworkTests(WorkspaceTest):
 
     @pytest.mark.real_time
     def test_a_hanging_first_hub_does_not_delay_commands_or_the_guard(self):
+        del self.environment["MOAI_FLOW_TEST_HOOK_TIMEOUT_MS"]
         shop = self.set_up(self.repository())
         _, url = self.serve(self.root / "data")
         self.moai(shop, "reserve", "src/a.py", "--hub", url, "--agent", "ann")
@@ -125,3 +126,13 @@ class NetworkTests(WorkspaceTest):
             self.moai(shop, "tasks", "add", "work", "--agent", "ann")
             self.assertLess(time.monotonic() - start, 8)
             self.assertIn("reserved by ann", self.edit_refusal(shop, "bbbbbbbb", "src/a.py"))
+
+    @pytest.mark.real_time
+    def test_the_guard_allows_an_edit_if_its_only_hub_hangs(self):
+        del self.environment["MOAI_FLOW_TEST_HOOK_TIMEOUT_MS"]
+        shop = self.set_up(self.repository())
+        with socket.create_server(("127.0.0.1", 0)) as hanging:
+            self.environment["MOAI_FLOW_HUB"] = f"http://127.0.0.1:{hanging.getsockname()[1]}"
+            start = time.monotonic()
+            self.assertEqual(self.edit_refusal(shop, "bbbbbbbb", "src/a.py"), "")
+            self.assertLess(time.monotonic() - start, 8)

@@ -176,6 +176,7 @@ class WorkspaceTest(unittest.TestCase):
             "PATH": f"{self.program.parent}:/usr/bin:/bin",
             "GIT_CONFIG_NOSYSTEM": "1",
             "GIT_EDITOR": "true",
+            "MOAI_FLOW_TEST_HOOK_TIMEOUT_MS": "30000",
         }
 
     def end_processes(self, earlier: set[int]) -> None:

@@ -7,7 +7,15 @@ import Synchronization
 /// A hook's standard input and output. A client reads one JSON document, so only the first response is printed.
 enum HookChannel {
   /// The longest that a session waits for the swarm. Codex stops a session-end hook after 3 seconds.
-  private static let timeout = DispatchTimeInterval.milliseconds(2_500)
+  private static var timeout: DispatchTimeInterval {
+    #if DEBUG
+      // On a busy machine, a debug build can take longer, and the guard then allows the edit.
+      if let text = ProcessInfo.processInfo.environment["MOAI_FLOW_TEST_HOOK_TIMEOUT_MS"], let value = Int(text) {
+        return .milliseconds(value)
+      }
+    #endif
+    return .milliseconds(2_500)
+  }
   /// How long a hook waits for one of several hubs. It leaves time to ask two others within ``timeout``.
   static let failoverTimeout = Duration.milliseconds(750)
   private static let hasResponded = Mutex(false)
