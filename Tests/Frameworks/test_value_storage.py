@@ -16,6 +16,7 @@ from moaiflow._mirror import Mirror
 from moaiflow._steps import Entry
 from moaiflow.langgraph import SwarmSaver
 from real_hub import together
+from sampling import sample
 from threads import config, contents, put
 
 
@@ -144,9 +145,10 @@ class SharedThreadTests(HubTestCase):
     @pytest.mark.slow
     @pytest.mark.timeout(2400)
     @pytest.mark.lengthy
+    @pytest.mark.sampled
     def test_many_random_histories_match_the_model(self):
         self.use_small_requests()
-        for seed in range(1, 13):
+        for seed in sample(range(1, 13)):
             self.check_history(seed)
 
     def test_writers_that_share_a_saver_lose_nothing_while_others_prune(self):

@@ -19,6 +19,7 @@ from intents.shapes.plain_text import GROUP, OWNERS, RULE
 from intents.tree import Node
 from intents.trials import count_verdicts, hub_ways
 from real_hub import RealHub
+from sampling import sample
 
 # The largest share of cases that each way may refuse needlessly. The third writer meets the edits of two others.
 MOST_NEEDLESS = {"merge": 0.10, "merge-3": 0.18, "copies": 0.10}
@@ -35,7 +36,7 @@ def ways():
 @pytest.mark.parametrize("way", MOST_NEEDLESS)
 @pytest.mark.parametrize("seeds", [
     pytest.param(range(4), id="quick", marks=pytest.mark.essential),
-    pytest.param(range(4, 108), id="thorough", marks=pytest.mark.slow),
+    pytest.param(sample(range(4, 108)), id="thorough", marks=[pytest.mark.slow, pytest.mark.sampled]),
 ])
 def test_a_merge_gives_what_the_writers_meant_or_refuses(ways, way, seeds):
     trials = [trial for shape in SHAPES.values() for trial in ways[way].run(shape, seeds)]

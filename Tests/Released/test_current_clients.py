@@ -1,8 +1,10 @@
 """Each release's client tests and examples pass with the current clients, apart from those in differences.txt.
 
 A test extracts the release from the git history, and replaces the sources of its clients with the current ones.
+Most client tests are the same in several releases. Unless the run is thorough, only the latest of those runs them.
 """
 
+import fnmatch
 import os
 import re
 import shutil
@@ -13,6 +15,7 @@ from xml.etree import ElementTree
 
 import pytest
 from real_hub import RealHub
+from sampling import IS_THOROUGH
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
@@ -27,6 +30,7 @@ PYTHON_PARTS = {
     "frameworks": ["Tests/Clients/test_langgraph.py", "Tests/Frameworks/test_*.py"],
     "guides": ["Tests/Docs/test_python_examples.py", "Tests/Docs/test_program_tutorial.py"],
 }
+TYPESCRIPT_TESTS = "clients/typescript/test/*.test.js"
 # These files check the release's own packaging, generated files and protocol, or only repeat other files with another
 # client.
 NOT_PROGRAMS = {
@@ -49,9 +53,20 @@ timeout = 200
 """
 # Some tests put the folder of the single file first on sys.path. They must still get the package.
 CONFTEST = f"""
-import os, sys, moaiflow
+import inspect, os, pathlib, sys, moaiflow
 assert moaiflow.__file__.startswith(os.path.abspath("clients/python/src"))
 sys.path += {[str(path) for path in ROOT.glob(".build-coding-agents/lib/python*/site-packages")]!r}
+
+def pytest_collection_modifyitems(items):
+    later = pathlib.Path("later-tests.txt").read_text(encoding="utf-8")
+    expected = pathlib.Path("expected-failures.txt").read_text(encoding="utf-8").splitlines()
+
+    def runs_later(item):
+        # A generated test or a test of examples can check something else with the same source.
+        is_plain = item.function.__name__ == item.name and "example" not in item.nodeid
+        return is_plain and item.name not in expected and inspect.getsource(item.function) in later
+
+    items[1:] = [item for item in items[1:] if not runs_later(item)]
 """
 
 
@@ -63,10 +78,23 @@ def releases_with(*patterns):
     """A release that is missing from the history stays in the list, so that its test is reported as skipped."""
     def applies(release):
         listing = git("ls-tree", "-r", "--name-only", release)
-        paths = map(Path, listing.stdout.decode().splitlines())
-        return listing.returncode or any(path.match(pattern) for path in paths for pattern in patterns)
+        paths = listing.stdout.decode().splitlines()
+        return listing.returncode or any(fnmatch.filter(paths, pattern) for pattern in patterns)
 
     return [release for release in RELEASES if applies(release)]
+
+
+def later_tests(release, patterns):
+    """The text of the matching files in all later releases. Empty in a thorough run."""
+    later = [name for name in RELEASES if name != release and is_ancestor(release, name)]
+    if IS_THOROUGH or not later:
+        return ""
+    excluded = [f":!*/{name}" for name in NOT_PROGRAMS]
+    return git("grep", "-h", "--no-line-number", "--text", "-e", "", *later, "--", *patterns, *excluded).stdout.decode()
+
+
+def is_ancestor(earlier, later):
+    return git("merge-base", "--is-ancestor", earlier, later).returncode == 0
 
 
 @pytest.fixture
@@ -117,12 +145,19 @@ def check_report(report, done, expected):
 
 @pytest.mark.parametrize(
     ("release", "part"),
-    [(release, part) for part, patterns in PYTHON_PARTS.items() for release in releases_with(*patterns)])
+    # In this order, the long parts of the latest release go to different shares.
+    sorted((release, part) for part, patterns in PYTHON_PARTS.items() for release in releases_with(*patterns)))
 @pytest.mark.lengthy
+@pytest.mark.sampled
 def test_python(release, part, checkout):
     files = [path for pattern in PYTHON_PARTS[part] for path in sorted(checkout.glob(pattern))]
     (checkout / "pytest.ini").write_text(PYTEST_SETTINGS)
     (checkout / "conftest.py").write_text(CONFTEST)
+    expected = known_differences(release, part)
+    (checkout / "expected-failures.txt").write_text("\n".join(expected), encoding="utf-8")
+    # The other parts run the release's guides, which differ even if their tests do not.
+    later = later_tests(release, PYTHON_PARTS[part]) if part in ("blocking", "async") else ""
+    (checkout / "later-tests.txt").write_text(later, encoding="utf-8")
     report = checkout / "report.xml"
     # The slow tests of the frameworks take many minutes, and their current versions run in Tests/Frameworks.
     selection = "not slow" if part == "frameworks" else ""
@@ -131,7 +166,7 @@ def test_python(release, part, checkout):
     done = run(
         checkout, sys.executable, "-m", "pytest", "-m", selection, f"--junit-xml={report}", f"--numprocesses={workers}",
         *(path for path in files if path.name not in NOT_PROGRAMS))
-    check_report(report, done, known_differences(release, part))
+    check_report(report, done, expected)
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -145,8 +180,9 @@ def test_python_examples(release, checkout):
         hub.close()
 
 
-@pytest.mark.parametrize("release", releases_with("clients/typescript/test/*.test.js"))
+@pytest.mark.parametrize("release", releases_with(TYPESCRIPT_TESTS))
 @pytest.mark.lengthy
+@pytest.mark.sampled
 def test_typescript(release, checkout):
     """The release's package.test.js compiles and runs the examples of its guides."""
     node = subprocess.run([ROOT / "Tools/node.sh"], stdout=subprocess.PIPE, text=True, check=False)
@@ -158,9 +194,14 @@ def test_typescript(release, checkout):
     types.write_text(types.read_text().replace("@ts-expect-error", "@ts-ignore"))
     built = run(checkout, "Tools/typescript", "build", PATH=path)
     assert built.returncode == 0, built.stderr
+    expected = known_differences(release, "typescript")
+    later = later_tests(release, [TYPESCRIPT_TESTS])
+    texts = {file: file.read_text(encoding="utf-8") for file in sorted(checkout.glob(TYPESCRIPT_TESTS))}
+    files = [
+        file for file, text in texts.items()
+        if file.name == "package.test.js" or text not in later or any(name in text for name in expected)]
     report = checkout / "report.xml"
     done = run(
         checkout, "node", "--test", "--test-reporter=spec", "--test-reporter-destination=stdout",
-        "--test-reporter=junit", f"--test-reporter-destination={report}",
-        *sorted(checkout.glob("clients/typescript/test/*.test.js")), PATH=path)
-    check_report(report, done, known_differences(release, "typescript"))
+        "--test-reporter=junit", f"--test-reporter-destination={report}", *files, PATH=path)
+    check_report(report, done, expected)

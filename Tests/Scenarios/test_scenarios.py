@@ -1,4 +1,4 @@
-"""Runs the scenarios against each client. A scenario is in the slow tier unless it has `"quick": true`."""
+"""Runs the scenarios against each client."""
 
 import contextlib
 import json

@@ -61,7 +61,7 @@ first-tier = 'build test-tools lint-swift' 'swift-pure swift-process' \
   'python-real-time$1 swift-real-time typescript python-versions'
 FIRST_TIER := $(call first-tier)
 # The parts that `make test-all` adds, one at a time.
-SECOND_TIER := $(SHARES) macos-link swift-thorough bench-speed test-clients runner-chaos docs \
+SECOND_TIER := $(SHARES) macos-link swift-thorough python-thorough bench-speed test-clients runner-chaos docs \
   model crash simulate bugs power sanitize fuzz dist
 # Alone, `make fuzz` and `make simulate` search for hours. `make test` sets these too, so that `make test-all` can use
 # its results.
@@ -124,7 +124,7 @@ real-time-tests = $(call pytest,$(REAL_TIME_WORKERS),$1 and real_time,$2)
 # Runs the second kind even if the first has failed.
 both-kinds = $(process-tests); status=$$?; $(real-time-tests) && exit $$status
 
-.PHONY: python-process python-real-time $(SHARES) $(PYTHON_SUITES)
+.PHONY: python-process python-real-time python-thorough $(SHARES) $(PYTHON_SUITES)
 python-process: build test-tools
 	$(call process-tests,not share and not benchmark)
 
@@ -139,6 +139,10 @@ python-real-time-%: build test-tools
 
 $(SHARES): share-%: build test-tools
 	$(call both-kinds,share(number=$*))
+
+python-thorough $(PYTHON_SUITES): export MOAI_FLOW_THOROUGH = 1
+python-thorough: build test-tools
+	$(call both-kinds,sampled)
 
 $(PYTHON_SUITES): python-%: build test-tools
 	$(call both-kinds,not benchmark,$(python.$*))
