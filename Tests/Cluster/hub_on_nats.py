@@ -6,13 +6,15 @@ is a file that says how many are taken.
 """
 
 import fcntl
+import hashlib
 import os
 import pathlib
 import sys
 
 
 def account(folder: pathlib.Path) -> str:
-    mark = folder / "account"
+    # The folder can be the system's temporary folder, where a file would outlive this run's accounts.
+    mark = pathlib.Path(os.environ["ACCOUNTS"]).with_name(hashlib.sha256(bytes(folder)).hexdigest())
     if not mark.exists():
         with open(os.environ["ACCOUNTS"], "r+") as taken:
             fcntl.flock(taken, fcntl.LOCK_EX)
