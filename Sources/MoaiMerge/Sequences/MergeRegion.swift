@@ -44,7 +44,7 @@ extension MergeRegion {
       guard options.areLines, span.region.obstacle != .tooComplex, span.edits.contains(where: { $0.endOfMove != nil }),
         sides.stored[ranges.stored] != sides.written[ranges.written]
       else { return [span.region] }
-      // The changes between the ends of the move are no part of its conflict.
+      // The changes between the ends of the move are not part of its conflict.
       let growth = ranges.map { $0.lowerBound - ranges.base.lowerBound }
       return group(span.edits, growth: growth, spanningMoves: false).map { part in
         var region = part.region

@@ -53,7 +53,7 @@ struct Draft {
 
   mutating func dispute(_ lines: Sides<Range<Int>>) { disputed.append(lines.map(CollectionOfOne.init)) }
 
-  /// Makes all conflicts one, so that one side wins them.
+  /// Combines all conflicts, so that they get the same winner.
   mutating func joinConflicts() {
     conflicts = Array(conflicts.prefix(1))
     for piece in exchange(&pieces, with: []) {
