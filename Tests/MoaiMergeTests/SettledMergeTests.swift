@@ -65,8 +65,8 @@ import Testing
     func text(_ day: String, _ owner: String) -> StateValue { StateValue("- ship on \(day)\n- test\n- ask \(owner)\n") }
     var merger = Merger(sameChange: .standard) { _ in .stored }
     merger.budget.likeness = 0
-    let outcome = merger.outcome(text("Monday", "Ann"), text("Tuesday", "Ann"), text("Friday", "Ben"))
-    #expect(outcome.value == text("Tuesday", "Ben"))
+    let merged = merger.merge(text("Monday", "Ann"), text("Tuesday", "Ann"), text("Friday", "Ben"))
+    #expect(merged == text("Tuesday", "Ben"))
   }
 
   @Test("§3.12 two conflicts are one if different winners would break the syntax")
