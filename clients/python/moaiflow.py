@@ -29,6 +29,7 @@ The client ignores HTTP_PROXY and HTTPS_PROXY, because a hub is usually on the l
 from __future__ import annotations
 
 import base64
+import bisect
 import builtins
 import collections
 import contextlib
@@ -78,17 +79,18 @@ from contextlib import AbstractContextManager
 from copy import deepcopy
 from dataclasses import KW_ONLY, dataclass, field, replace
 from json.encoder import encode_basestring
+from pathlib import Path
 from types import CodeType, FrameType, UnionType
 from typing import (
     Any, Generic, IO, Literal, NoReturn, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, get_args, overload)
 
 __all__ = [
-    "Answer", "Batch", "Change", "CopyChange", "Discarded", "DocumentWrite", "Draft", "Edit", "EditOutcome",
-    "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader",
-    "MergeConflict", "MergeRule", "Merged", "NotTheHub", "PendingChange", "PolicyReport", "PreparedChange", "Reading",
-    "Resolution", "SchemaViolation", "State", "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired",
-    "TaskFailure", "TaskNotCompleted", "Transaction", "Unreachable", "WaitEnded", "Work", "Written", "ballot",
-    "policy_for",
+    "Answer", "Batch", "Change", "CopyChange", "CopyStatus", "Discarded", "DocumentWrite", "Draft", "Edit",
+    "EditOutcome", "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory",
+    "MemoryReader", "MergeConflict", "MergeRule", "Merged", "NotTheHub", "PendingChange", "PolicyReport",
+    "PreparedChange", "Reading", "RefusedEdit", "Resolution", "SchemaViolation", "State", "StateReader", "StateVersion",
+    "StoreError", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Transaction",
+    "Unreachable", "UnsentEdits", "WaitEnded", "Work", "Written", "ballot", "policy_for",
 ]
 
 
@@ -1967,6 +1969,19 @@ class _EditTooLarge(EditRejected, ValueError):
         return self.detail
 
 
+class StoreError(_PrintableError):
+    """The store of a synchronized copy cannot be opened or saved."""
+
+    def __init__(self, code: str, detail: str) -> None:
+        super().__init__(code, detail)
+        # One of store_locked, store_mismatch, store_too_new, store_damaged and store_failed.
+        self.code = code
+        self.detail = detail
+
+    def _message(self) -> str:
+        return self.detail
+
+
 class NotTheHub(HubError):
     """Something else responded at the hub's address, such as a redirect, a login page or another server.
 
@@ -2601,12 +2616,103 @@ def _sort_fields(fields: dict[str, JSON]) -> None:
     dict.update(fields, items)
 
 
-# _text_steps.py: Finds and applies text steps, whose offsets count bytes of UTF-8 (docs/internals/CopyProtocol.md,
+# _sequence_diff.py: Finds the ranges in which two lists of lines or tokens differ.
+
+# The start and the end in the old sequence, and those in the new one.
+_Gap = tuple[int, int, int, int]
+# The indexes of one item in the old sequence and in the new one.
+_IndexPair = tuple[int, int]
+
+# The comparisons that the searches in one text may make, which take about 0.1 s. Fewer give a rewrite coarser steps.
+_SEARCH_BUDGET = 400_000
+
+
+def _unique_pairs(old: list[str], new: list[str]) -> list[_IndexPair]:
+    """The items that occur once on each side, in their old order."""
+    old_counts = collections.Counter(old)
+    new_counts = collections.Counter(new)
+    places = {item: index for index, item in enumerate(new) if new_counts[item] == 1}
+    return [(index, places[item]) for index, item in enumerate(old) if item in places and old_counts[item] == 1]
+
+
+def _longest_ascending(pairs: list[_IndexPair]) -> list[_IndexPair]:
+    """The longest selection whose new indexes ascend too, found by patience sorting."""
+    tops: list[int] = []
+    piles = []
+    for _, index in pairs:
+        pile = bisect.bisect(tops, index)
+        tops[pile:pile + 1] = [index]
+        piles.append(pile)
+    selected: list[_IndexPair] = []
+    for pair, pile in zip(reversed(pairs), reversed(piles), strict=True):
+        if pile == len(tops) - len(selected) - 1:
+            selected.append(pair)
+    return selected[::-1]
+
+
+def _gaps_between(pairs: Iterable[_IndexPair], old_length: int, new_length: int) -> Iterator[_Gap]:
+    old_start = 0
+    new_start = 0
+    for old_end, new_end in [*pairs, (old_length, new_length)]:
+        if old_start < old_end or new_start < new_end:
+            yield old_start, old_end, new_start, new_end
+        old_start = old_end + 1
+        new_start = new_end + 1
+
+
+class _MyersSearch:
+    """Myers' greedy search for a shortest edit script. All calls share one budget."""
+
+    def __init__(self) -> None:
+        self._budget = _SEARCH_BUDGET
+
+    def common_pairs(self, old: list[str], new: list[str]) -> list[_IndexPair]:
+        """Returns no pairs if the budget runs out."""
+        # One rewritten passage must leave some of the budget for the small changes after it.
+        reserve = self._budget // 2
+        self._budget += len(old)
+        # For each number of edits, the furthest old index on each diagonal.
+        rows = [{1: 0}]
+        while self._budget > reserve:
+            row = {}
+            for diagonal in range(1 - len(rows), len(rows), 2):
+                _, start = _diagonal_entry(rows[-1], diagonal)
+                limit = min(len(old), len(new) + diagonal)
+                end = start
+                while end < limit and old[end] == new[end - diagonal]:
+                    end += 1
+                row[diagonal] = end
+                self._budget -= 1 + end - start
+                if end == len(old) and end - diagonal == len(new):
+                    return _traced_pairs(rows, diagonal, end)
+                if self._budget <= reserve:
+                    break
+            rows.append(row)
+        return []
+
+
+def _diagonal_entry(row: dict[int, int], diagonal: int) -> tuple[int, int]:
+    """The neighbouring diagonal from which one more edit gets furthest, and the old index after that edit."""
+    by_removal = row.get(diagonal - 1, -2) + 1
+    by_insertion = row.get(diagonal + 1, -1)
+    return (diagonal - 1, by_removal) if by_removal > by_insertion else (diagonal + 1, by_insertion)
+
+
+def _traced_pairs(rows: list[dict[int, int]], diagonal: int, end: int) -> list[_IndexPair]:
+    pairs = []
+    for row in reversed(rows):
+        previous, start = _diagonal_entry(row, diagonal)
+        pairs += [(index, index - diagonal) for index in reversed(range(start, end))]
+        diagonal = previous
+        end = row[previous]
+    return pairs[::-1]
+
+
+# _text_steps.py: Builds and applies text steps, whose offsets count bytes of UTF-8 (docs/internals/CopyProtocol.md,
 # "Patches").
 
 # The shortest string without a line break that gets text steps.
 _MIN_TEXT_BYTES = 64
-_WORD_CHARACTERS = string.ascii_letters + string.digits
 
 
 def _utf8_length(text: str) -> int:
@@ -2621,41 +2727,6 @@ def _text_step(path: str, text: str, start: int, end: int, new: str) -> dict[str
     """The step that replaces `text[start:end]`."""
     return {"path": path, "at": start if text.isascii() else len(text[:start].encode()), "old": text[start:end],
             "new": new}
-
-
-def _text_difference(path: str, old: str, new: str, *, is_typed: bool) -> dict[str, JSON]:
-    if new.startswith(old):
-        return _text_step(path, old, len(old), len(old), new[len(old):])
-    start = _equal_start(old, new)
-    end = _equal_end(old, new, min(len(old), len(new)) - start)
-    if is_typed and start + end < min(len(old), len(new)):
-        # A replacement takes whole words, so that the changes of 30 to 60 and to 35 collide.
-        start = len(old[:start].rstrip(_WORD_CHARACTERS))
-        end = len(old[len(old) - end:].lstrip(_WORD_CHARACTERS))
-    return _text_step(path, old, start, len(old) - end, new[start:len(new) - end])
-
-
-def _equal_start(first: str, second: str) -> int:
-    """It bisects, because comparing slices is much faster than a loop over characters."""
-    equal, most = 0, min(len(first), len(second))
-    while equal < most:
-        middle = (equal + most + 1) // 2
-        if first.startswith(second[equal:middle], equal):
-            equal = middle
-        else:
-            most = middle - 1
-    return equal
-
-
-def _equal_end(first: str, second: str, most: int) -> int:
-    equal = 0
-    while equal < most:
-        middle = (equal + most + 1) // 2
-        if first.startswith(second[len(second) - middle:len(second) - equal], len(first) - middle):
-            equal = middle
-        else:
-            most = middle - 1
-    return equal
 
 
 def _splice_text(text: bytearray, step: dict[str, JSON]) -> bool:
@@ -2685,6 +2756,167 @@ def _line_step(text: bytearray, step: dict[str, JSON]) -> dict[str, JSON]:
     if is_one_line:
         return {"path": step["path"], "old": old, "new": new}
     return {"path": step["path"], "line": text.count(b"\n", 0, line_start) + 1, "old": old, "new": new}
+
+
+# _text_diff.py: Finds the steps between two texts (docs/internals/CopyProtocol.md, "Comparing texts").
+
+_MAX_TEXT_STEPS = 1000
+_WORD_CHARACTERS = string.ascii_letters + string.digits
+_TEXT_TOKEN = re.compile("[A-Za-z0-9]+|.", re.DOTALL)
+_TEXT_LINE = re.compile(".*\n|.+")
+
+
+@dataclass(slots=True)
+class _Splice:
+    # In code points of the old text.
+    start: int
+    old: str
+    new: str
+    is_of_tokens: bool = False
+
+    @property
+    def end(self) -> int:
+        return self.start + len(self.old)
+
+    def without(self, head: int, tail: int) -> _Splice:
+        return _Splice(self.start + head, self.old[head:len(self.old) - tail], self.new[head:len(self.new) - tail])
+
+
+def _text_differences(path: str, old: str, new: str, *, is_typed: bool) -> list[dict[str, JSON]]:
+    """The texts must differ. The steps ascend, and each applies after the earlier ones."""
+    if new.startswith(old) or old.startswith(new):
+        start = min(len(old), len(new))
+        return [_text_step(path, old, start, len(old), new[start:])]
+    rest = _without_equal_lines(_Splice(0, old, new))
+    splices = list(itertools.islice(_line_splices(rest), _MAX_TEXT_STEPS + 1))
+    if len(splices) > _MAX_TEXT_STEPS:
+        splices = [rest]
+    steps = []
+    end = 0
+    offset = 0
+    for splice in _with_whole_words(old, splices) if is_typed else splices:
+        offset += _utf8_length(old[end:splice.start])
+        steps.append({"path": path, "at": offset, "old": splice.old, "new": splice.new})
+        offset += _utf8_length(splice.new)
+        end = splice.end
+    return steps
+
+
+def _enclosing_step(path: str, old: str, new: str) -> dict[str, JSON]:
+    """One step from the first difference to the last. It is fast to find, but too coarse to merge."""
+    splice = _without_equal_characters(_Splice(0, old, new))
+    return _text_step(path, old, splice.start, splice.end, splice.new)
+
+
+def _line_splices(rest: _Splice) -> Iterator[_Splice]:
+    old = _TEXT_LINE.findall(rest.old)
+    new = _TEXT_LINE.findall(rest.new)
+    unique = [pair for pair in _unique_pairs(old, new) if old[pair[0]].strip(string.whitespace)]
+    unchanged = _longest_ascending(unique)
+    moved = {old[index] for index, _ in set(unique).difference(unchanged)}
+    search = _MyersSearch()
+    for gap in map(_without_equal_lines, _splices_between(unchanged, rest.start, old, new)):
+        if gap.old and gap.new and moved.isdisjoint(_TEXT_LINE.findall(gap.old)):
+            for splice in _token_splices(_without_equal_tokens(gap), search):
+                yield replace(_without_equal_characters(splice), is_of_tokens=True)
+        else:
+            yield gap
+
+
+def _token_splices(rest: _Splice, search: _MyersSearch) -> Iterator[_Splice]:
+    old = _TEXT_TOKEN.findall(rest.old)
+    new = _TEXT_TOKEN.findall(rest.new)
+    unchanged = _longest_ascending(_unique_pairs(old, new))
+    for gap in map(_without_equal_tokens, _splices_between(unchanged, rest.start, old, new)):
+        if gap.old and gap.new:
+            removed = _TEXT_TOKEN.findall(gap.old)
+            added = _TEXT_TOKEN.findall(gap.new)
+            yield from _splices_between(search.common_pairs(removed, added), gap.start, removed, added)
+        else:
+            yield gap
+
+
+def _splices_between(unchanged: list[_IndexPair], start: int, old: list[str], new: list[str]) -> Iterator[_Splice]:
+    counted = 0
+    for old_start, old_end, new_start, new_end in _gaps_between(unchanged, len(old), len(new)):
+        removed = old[old_start:old_end]
+        added = new[new_start:new_end]
+        if removed != added:
+            start += sum(map(len, old[counted:old_start]))
+            counted = old_start
+            yield _Splice(start, "".join(removed), "".join(added))
+
+
+def _with_whole_words(text: str, splices: list[_Splice]) -> Iterator[_Splice]:
+    """Widens replacements, so that the changes of 30 to 60 and to 35 collide. Each stops at its neighbours."""
+    end = 0
+    for splice, limit in zip(splices, [*(each.start for each in splices[1:]), len(text)], strict=True):
+        if splice.is_of_tokens and splice.old and splice.new:
+            head = _last_word(text[end:splice.start])
+            tail = _first_word(text[splice.end:limit])
+            splice = _Splice(splice.start - len(head), head + splice.old + tail, head + splice.new + tail)
+        end = splice.end
+        yield splice
+
+
+# Equal ends
+
+
+def _without_equal_lines(splice: _Splice) -> _Splice:
+    rest = splice.without(splice.old.rfind("\n", 0, _equal_start(splice.old, splice.new)) + 1, 0)
+    tail = _equal_end(rest.old, rest.new)
+    if any(tail < len(side) and side[-tail - 1] != "\n" for side in (rest.old, rest.new)):
+        tail = len(rest.old[len(rest.old) - tail:].partition("\n")[2])
+    return rest.without(0, tail)
+
+
+def _without_equal_tokens(splice: _Splice) -> _Splice:
+    head = _equal_start(splice.old, splice.new)
+    if any(head < len(side) and side[head] in _WORD_CHARACTERS for side in (splice.old, splice.new)):
+        head -= len(_last_word(splice.old[:head]))
+    rest = splice.without(head, 0)
+    tail = _equal_end(rest.old, rest.new)
+    if any(tail < len(side) and side[-tail - 1] in _WORD_CHARACTERS for side in (rest.old, rest.new)):
+        tail -= len(_first_word(rest.old[len(rest.old) - tail:]))
+    return rest.without(0, tail)
+
+
+def _without_equal_characters(splice: _Splice) -> _Splice:
+    rest = splice.without(_equal_start(splice.old, splice.new), 0)
+    return rest.without(0, _equal_end(rest.old, rest.new))
+
+
+def _first_word(text: str) -> str:
+    return text[:len(text) - len(text.lstrip(_WORD_CHARACTERS))]
+
+
+def _last_word(text: str) -> str:
+    return text[len(text.rstrip(_WORD_CHARACTERS)):]
+
+
+def _equal_start(first: str, second: str) -> int:
+    """It bisects, because comparing slices is much faster than a loop over characters."""
+    equal = 0
+    most = min(len(first), len(second))
+    while equal < most:
+        middle = (equal + most + 1) // 2
+        if first.startswith(second[equal:middle], equal):
+            equal = middle
+        else:
+            most = middle - 1
+    return equal
+
+
+def _equal_end(first: str, second: str) -> int:
+    equal = 0
+    most = min(len(first), len(second))
+    while equal < most:
+        middle = (equal + most + 1) // 2
+        if first.startswith(second[len(second) - middle:len(second) - equal], len(first) - middle):
+            equal = middle
+        else:
+            most = middle - 1
+    return equal
 
 
 # _patches.py: Finds and applies exact patches between frozen values (docs/internals/CopyProtocol.md, "Patches").
@@ -2737,16 +2969,17 @@ def _changed_names(old: dict[str, JSON], new: dict[str, JSON]) -> list[str]:
 def _diff(old: JSON, new: JSON, is_typed: Callable[[str], bool] | None = None, path: str = "") -> list[_Step]:
     """Its cost depends on the containers that are not shared, and not on the size of the values.
 
-    `is_typed` tells whether the string at a path is a typed text.
+    `is_typed` tells whether the string at a path is a typed text. Without it, a text gets only one enclosing step.
     """
     if old is new:
         return []
     if isinstance(old, str) and isinstance(new, str):
         if old == new:
             return []
-        is_typed_text = is_typed is not None and is_typed(path)
-        if is_typed_text or _is_long_or_multiline(old):
-            return [_text_difference(path, old, new, is_typed=is_typed_text)]
+        if is_typed is not None and (is_typed(path) or _is_long_or_multiline(old)):
+            return _text_differences(path, old, new, is_typed=is_typed(path))
+        if _is_long_or_multiline(old):
+            return [_enclosing_step(path, old, new)]
     elif isinstance(old, dict) and isinstance(new, dict):
         steps = []
         # The order of code points is that of UTF-8 bytes.
@@ -2825,6 +3058,21 @@ def _released_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
     return frozen
 
 
+def _joined_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
+    """Joins the consecutive steps of each text into one, so that a program sees no intermediate text."""
+    if len(patch) < 2:
+        return patch
+    patcher = _Patcher(value)
+    joined = []
+    for path, group in itertools.groupby(patch, lambda step: step["path"] if "at" in step else None):
+        steps = list(group)
+        old = "" if path is None else patcher.text_at(path).decode()
+        for step in steps:
+            patcher.apply(step)
+        joined += steps if path is None else [_enclosing_step(path, old, patcher.text_at(path).decode())]
+    return joined
+
+
 @dataclass(eq=False)
 class _ReleasedPatch:
     """Converts a patch on demand, because each key of a rejected run would otherwise hold its line twice."""
@@ -2836,7 +3084,8 @@ class _ReleasedPatch:
     patch: list[_Step]
 
     def __call__(self) -> list[_Step]:
-        return _released_patch(_patched(self.value, self.steps[:self.count]), self.patch)
+        value = _patched(self.value, self.steps[:self.count])
+        return _released_patch(value, _joined_patch(value, self.patch))
 
     def __reduce__(self) -> tuple[Any, ...]:
         return list, (self(),)
@@ -4429,7 +4678,7 @@ class _FolderHub:
         if not os.fspath(folder):
             raise ValueError("the data folder cannot be empty; name a folder")
         self._path = os.path.realpath(os.path.expanduser(folder))
-        self._token = token
+        self.token = token
         self._binary = _find_binary()
         self._checked_at = -math.inf
         self.endpoint = self._open()
@@ -4451,8 +4700,8 @@ class _FolderHub:
     def _open(self) -> _Endpoint:
         ignored = ("MOAI_FLOW_HUB", "MOAI_FLOW_SWARM")
         environment = {name: value for name, value in os.environ.items() if name not in ignored}
-        if self._token:
-            environment["MOAI_FLOW_TOKEN"] = self._token
+        if self.token:
+            environment["MOAI_FLOW_TOKEN"] = self.token
         try:
             subprocess.run(
                 [self._binary, "open", "--print", "--json", "--data", self._path], env=environment, check=True,
@@ -4575,6 +4824,392 @@ def _needing_policy_route() -> Iterator[None]:
 
 def _is_unknown_route(error: HubError) -> bool:
     return error.code == "not_found" and error.detail.startswith("there is no /v1/")
+
+
+# _signals.py: Cooperates with the program's signal handlers.
+
+# The callbacks of the running workers with their process ids, and the handlers to restore after the last has returned.
+_stop_callbacks: list[tuple[int, Callable[[], None]]] = []
+_replaced_handlers: dict[int, Any] = {}
+
+
+def _is_from_signal_handler(error: BaseException) -> bool:
+    """Whether a signal handler raised the error. The client must not retry after it, even if it is a TimeoutError."""
+    handlers = {_code_of(signal.getsignal(number)) for number in signal.valid_signals()}
+    return any(frame.f_code in handlers for frame, _ in traceback.walk_tb(error.__traceback__))
+
+
+def _is_interrupt(error: BaseException) -> bool:
+    """Whether a signal caused a SystemExit or KeyboardInterrupt, as opposed to the code that was running."""
+    if threading.current_thread() is not threading.main_thread():
+        return False
+    # The default handler for Ctrl-C leaves no frame in the traceback.
+    is_default = signal.getsignal(signal.SIGINT) is signal.default_int_handler
+    return (is_default and isinstance(error, KeyboardInterrupt)) or _is_from_signal_handler(error)
+
+
+def _code_of(handler: object) -> types.CodeType | None:
+    """The code that runs when a function, method, partial or callable object is called."""
+    while isinstance(handler, functools.partial):
+        handler = handler.func
+    function = handler if hasattr(handler, "__code__") or not callable(handler) else type(handler).__call__
+    return getattr(function, "__code__", None)
+
+
+@contextlib.contextmanager
+def _on_stop_signal(callback: Callable[[], None]) -> Iterator[None]:
+    """Calls `callback` on SIGINT and SIGTERM during the block. Handlers that the program installed stay in place.
+
+    Does nothing outside the main thread, which alone can set handlers.
+    """
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    entry = os.getpid(), callback
+    _stop_callbacks.append(entry)
+    for number in (signal.SIGINT, signal.SIGTERM):
+        handler = signal.getsignal(number)
+        is_from_asyncio_run = getattr(getattr(handler, "func", None), "__module__", None) == "asyncio.runners"
+        if handler in (signal.SIG_DFL, signal.default_int_handler) or is_from_asyncio_run:
+            _replaced_handlers[number] = signal.signal(number, _handle_stop_signal)
+    try:
+        yield
+    finally:
+        _stop_callbacks.remove(entry)
+        if not _stop_callbacks:
+            _restore_handlers()
+
+
+def _handle_stop_signal(number: int, _frame: object) -> None:
+    callbacks = [callback for process, callback in _stop_callbacks if process == os.getpid()]
+    for callback in callbacks:
+        callback()
+    if not callbacks:
+        # A forked child inherits this handler but not the workers, so the signal must have its usual effect.
+        _restore_handlers()
+        signal.raise_signal(number)
+
+
+def _restore_handlers() -> None:
+    while _replaced_handlers:
+        number, handler = _replaced_handlers.popitem()
+        if signal.getsignal(number) is _handle_stop_signal:
+            signal.signal(number, handler)
+
+
+# _token_source.py: Keeps a client's access token, and gets a new one from the program's function.
+
+# A call that hangs keeps its thread. With this many, the client waits for them instead of starting another.
+_MAX_TOKEN_CALLS = 16
+
+
+class _TokenUnavailable(ConnectionError):
+    """The token function has raised, or has not returned in time."""
+
+
+@dataclass(eq=False)
+class _Credential:
+    """One result of the function. Its identity tells it from an equal later result."""
+
+    token: str | None = field(repr=False)
+
+    @property
+    def headers(self) -> dict[str, str]:
+        return {"Authorization": f"Bearer {self.token}"} if self.token else {}
+
+
+@dataclass(eq=False)
+class _TokenCall:
+    deadline: float
+    outcome: _Credential | BaseException | None = None
+    watchers: set[Callable[[], None]] = field(default_factory=set)
+
+
+@dataclass
+class _TokenCalls:
+    lock: threading.RLock = field(default_factory=threading.RLock)
+    running: list[_TokenCall] = field(default_factory=list)
+
+
+class _TokenSource:
+    """All threads and event loops of a process share it. The function runs in a thread, because it may hang."""
+
+    def __init__(self, token: str | Callable[[], object] | None) -> None:
+        self.function = token if callable(token) else None
+        self.current = None if callable(token) else _Credential(_clean_token(token))
+        # By process, because a fork copies neither a running call nor the holder of a lock.
+        self._calls: dict[int, _TokenCalls] = {}
+
+    def __getstate__(self) -> dict[str, Any]:
+        return vars(self) | {"_calls": {}}
+
+    def discard(self, refused: _Credential) -> bool:
+        """Returns whether another token can follow."""
+        if self.function is None:
+            return False
+        with self._own_calls.lock:
+            if self.current is refused:
+                self.current = None
+        return True
+
+    def request(self, function: Callable[[], object], now: float, timeout: float) -> _TokenCall:
+        """Returns the call to wait for, and starts `function` unless a call is running within its time."""
+        calls = self._own_calls
+        with calls.lock:
+            if self.current is not None:
+                return _TokenCall(now, self.current)
+            if calls.running and (now < calls.running[-1].deadline or len(calls.running) >= _MAX_TOKEN_CALLS):
+                return calls.running[-1]
+            call = _TokenCall(now + timeout)
+            threading.Thread(
+                target=contextvars.copy_context().run, args=(self._run, function, call), name="moaiflow-token",
+                daemon=True).start()
+            calls.running.append(call)
+            return call
+
+    @property
+    def _own_calls(self) -> _TokenCalls:
+        return self._calls.setdefault(os.getpid(), _TokenCalls())
+
+    def _run(self, function: Callable[[], object], call: _TokenCall) -> None:
+        outcome: _Credential | BaseException
+        try:
+            token = function()
+            if not isinstance(token, str):
+                raise TypeError(f"its result must be a string, not {type(token).__name__}")
+            outcome = _Credential(_clean_token(token))
+        except BaseException as error:  # noqa: BLE001, because the waiting requests report it
+            outcome = error
+        with self._own_calls.lock:
+            self._own_calls.running.remove(call)
+            if self.current is None and isinstance(outcome, _Credential):
+                self.current = outcome
+            call.outcome = outcome
+        for watcher in list(call.watchers):
+            watcher()
+
+
+# _waits.py: Tracks the calls that wait for an event at the hub, so that they can be interrupted.
+
+# Milliseconds that one request waits at the hub, which allows up to 60,000. A higher value saves requests. A lower
+# value gives fewer tasks to claims whose client has died.
+_MAX_WAIT_MS = 20_000
+# Seconds that an interrupted call or an exiting program waits for an unresponsive hub.
+_EXIT_TIMEOUT = 1.0
+
+
+class _Waits:
+    """A group of waiting calls that end together. Ending a group also ends the groups that have it as their parent.
+
+    It uses no lock, because a signal handler can call `end` at any point, and a process can fork at any point.
+    """
+
+    def __init__(self, parent: _Waits | None = None) -> None:
+        self._groups: list[_Waits] = [] if parent is None else [parent, *parent._groups]
+        self._is_ended = False
+        # The callback that interrupts each wait, with the id of the process that waits.
+        self._interrupts: dict[object, tuple[int, Callable[[], object]]] = {}
+
+    @property
+    def is_ended(self) -> bool:
+        return self._is_ended or any(group._is_ended for group in self._groups)
+
+    def end(self) -> None:
+        self._is_ended = True
+        for process, interrupt in list(self._interrupts.values()):
+            if process == os.getpid():
+                interrupt()
+
+    def check(self) -> None:
+        if self.is_ended:
+            raise WaitEnded("the client was closed, or end_waits was called") from None
+
+    @contextlib.contextmanager
+    def on_end(self, interrupt: Callable[[], object]) -> Iterator[None]:
+        """Calls `interrupt` if the group ends before or during the block, from any thread and possibly repeatedly."""
+        key = object()
+        for group in (self, *self._groups):
+            group._interrupts[key] = os.getpid(), interrupt
+        try:
+            if self.is_ended:
+                interrupt()
+            yield
+        finally:
+            for group in (self, *self._groups):
+                del group._interrupts[key]
+
+
+class _LongPoll:
+    """Splits a wait of any length into requests that the hub accepts."""
+
+    def __init__(self, wait_ms: float, waits: _Waits) -> None:
+        self._deadline = time.monotonic() + wait_ms / 1000
+        self._waits = waits
+
+    @property
+    def is_over(self) -> bool:
+        return time.monotonic() >= self._deadline
+
+    def next_wait_ms(self) -> int:
+        """The wait of the next request. Raises WaitEnded if there is time left but the group has ended."""
+        remaining = (self._deadline - time.monotonic()) * 1000
+        if remaining > 0:
+            self._waits.check()
+        return round(max(0, min(remaining, _MAX_WAIT_MS)))
+
+
+# _retry.py: Decides when a failed request is retried, at which hub, and which error the caller gets in the end.
+
+# The errors that a transport raises when a connection or a response is broken.
+_TRANSPORT_ERRORS = (OSError, http.client.HTTPException)
+# OpenSSL's reasons for an invalid certificate, or for a server that does not speak TLS.
+_PERMANENT_TLS_ERRORS = {
+    "CERTIFICATE_VERIFY_FAILED", "HTTP_REQUEST", "PACKET_LENGTH_TOO_LONG", "RECORD_LAYER_FAILURE",
+    "WRONG_VERSION_NUMBER",
+}
+# The longest pause of `update` and `transact`, in seconds, after their first attempt and after any attempt. Longer
+# pauses waste fewer attempts on a contended part, but leave the key idle.
+_FIRST_CONFLICT_PAUSE = 0.01
+_MAX_CONFLICT_PAUSE = 0.5
+
+
+class _AttemptFailed(Exception):
+    """One attempt got no usable response."""
+
+    def __init__(
+        self, error: Exception, *, retry_after: float | None = None, had_no_effect: bool = False,
+        is_permanent: bool = False,
+    ) -> None:
+        if _is_from_signal_handler(error):
+            raise error
+        message = str(error) or type(error).__name__
+        if isinstance(error, http.client.IncompleteRead):
+            message = "the response is truncated"
+        elif isinstance(error, http.client.BadStatusLine) and not isinstance(error, ConnectionError):
+            message = f"the response is not HTTP: {_excerpt(message)}"
+        super().__init__(message)
+        self.error = error
+        # The seconds that the server asked the client to wait.
+        self.retry_after = retry_after
+        # The hub certainly did not apply the request.
+        self.had_no_effect = had_no_effect
+        # The hub may have applied the request.
+        is_reported = isinstance(error, HubError) and error.code not in ("not_the_hub", "outcome_unknown")
+        self.is_ambiguous = not (had_no_effect or is_reported)
+        # Retrying will not help until the configuration is fixed.
+        self.is_permanent = is_permanent
+
+    @staticmethod
+    def to_connect(error: Exception) -> _AttemptFailed:
+        is_permanent = getattr(error, "reason", None) in _PERMANENT_TLS_ERRORS
+        return _AttemptFailed(error, had_no_effect=True, is_permanent=is_permanent)
+
+    def final_error(
+        self, method: str, endpoint: _Endpoint, path: str, *, patience: float, timeout: float, is_ambiguous: bool
+    ) -> Exception:
+        """The error to raise if this was the last attempt. `is_ambiguous` covers the earlier attempts too."""
+        error = self.error
+        if isinstance(error, HubError):
+            # The hub's response to this attempt says nothing about earlier ones.
+            is_complete = error.code == "outcome_unknown" or not is_ambiguous
+            if self.is_permanent or (is_complete and not isinstance(error, NotTheHub)):
+                return error
+        parts = [f"{error.status} {error.detail}" if isinstance(error, HubError) else str(self)]
+        if patience:
+            parts.append(f"tried for {patience:.0f} s")
+        if is_ambiguous:
+            parts.append("the write may have been applied, so check before you repeat it")
+        if self.is_permanent:
+            parts.append("check that the certificate is valid for this host, and use https:// only with a TLS proxy")
+        elif isinstance(error, _TokenUnavailable):
+            parts.append("check the function that you passed as token=")
+        elif isinstance(error, TimeoutError) and not self.had_no_effect:
+            parts.append(f"to wait longer than {timeout:g} s for a response, pass timeout= to the client")
+        elif not isinstance(error, HubError) or isinstance(error, NotTheHub):
+            parts.append("check that 'moai-flow serve' is running at that address")
+            if _might_expect_proxy(endpoint.host):
+                parts.append("the client ignores HTTP_PROXY and HTTPS_PROXY")
+        return Unreachable(f"{method} {endpoint.url}{path}: {'; '.join(parts)}")
+
+
+def _conflict_pauses() -> Iterator[float]:
+    """Yields the seconds to wait after each attempt that another write has outdated."""
+    longest = _FIRST_CONFLICT_PAUSE
+    while True:
+        yield random.uniform(0, longest)
+        longest = min(longest * 2, _MAX_CONFLICT_PAUSE)
+
+
+class _Backoff:
+    """Exponential backoff with jitter, so that clients do not all retry at once.
+
+    It lasts for `patience` seconds from the first failure. Time spent waiting at a healthy hub does not count.
+    """
+
+    def __init__(self, patience: float) -> None:
+        self._patience = patience
+        self._deadline: float | None = None
+        self._delay = 0.05
+        self._failures = 0
+        # The time until which each hub has asked not to be retried.
+        self._not_before: dict[_Endpoint, float] = {}
+
+    @property
+    def has_started(self) -> bool:
+        return self._deadline is not None
+
+    def next_delay(self, at_least: float = 0.0, *, is_endless: bool = False) -> float | None:
+        """The seconds to sleep, or None if the time is up. The last delay ends at the deadline."""
+        now = time.monotonic()
+        if self._deadline is None:
+            self._deadline = now + self._patience
+        remaining = math.inf if is_endless else self._deadline - now
+        if remaining <= 0:
+            return None
+        delay = max(self._delay * random.uniform(0.5, 1.5), at_least * random.uniform(1.0, 1.25))
+        self._delay = min(self._delay * 2, 2.0)
+        return min(delay, remaining)
+
+    def next_attempt(
+        self, endpoints: list[_Endpoint], failed: _Endpoint, retry_after: float | None, *, is_endless: bool
+    ) -> tuple[_Endpoint, float] | None:
+        """The hub to try next and the delay before that. None if the time is up and every hub has been tried."""
+        now = time.monotonic()
+        self._failures += 1
+        self._not_before[failed] = now + (retry_after or 0.0)
+        start = endpoints.index(failed) + 1
+        candidates = endpoints[start:] + endpoints[:start]
+        # One hub's Retry-After does not apply to the others.
+        delays = [max(0.0, self._not_before.get(endpoint, now) - now) for endpoint in candidates]
+        delay = self.next_delay(min(delays), is_endless=is_endless or self._failures < len(endpoints))
+        return None if delay is None else (candidates[delays.index(min(delays))], delay)
+
+
+def _cleanup_limits(error: BaseException) -> dict[str, float]:
+    """The time limits for releasing a lease or lock after `error`.
+
+    They are short if the program is exiting, the call was cancelled, or the hub is already known to be unreachable.
+    """
+    can_wait = isinstance(error, Exception) and not isinstance(error, Unreachable)
+    return {} if can_wait else {"patience": _EXIT_TIMEOUT, "timeout": _EXIT_TIMEOUT}
+
+
+def _renewal_limits(interval: float, timeout: float) -> dict[str, float]:
+    """The time limits for a heartbeat or renewal, so that a late response does not delay the next one."""
+    return {"patience": interval / 2, "timeout": min(timeout, max(interval, 1.0))}
+
+
+def _excerpt(text: str) -> str:
+    """A page's title or first words, for an error message."""
+    title = re.search(r"<title[^>]*>(.*?)</title", text[:65_536], re.IGNORECASE | re.DOTALL)
+    words = " ".join((title[1] if title else text[:200]).split())
+    words = "".join(character for character in words if character.isprintable())
+    return f'"{words[:80]}"' if words else "without content"
+
+
+def _might_expect_proxy(host: str) -> bool:
+    is_configured = any(name.lower() in ("http_proxy", "https_proxy", "all_proxy") for name in os.environ)
+    return is_configured and host not in ("localhost", "::1") and not host.startswith("127.")
 
 
 # _versions.py: The inputs and results of conflict resolution.
@@ -4700,304 +5335,12 @@ class _Undelivered:
         return taken
 
 
-# _waits.py: Tracks the calls that wait for an event at the hub, so that they can be interrupted.
-
-# Milliseconds that one request waits at the hub, which allows up to 60,000. A higher value saves requests. A lower
-# value gives fewer tasks to claims whose client has died.
-_MAX_WAIT_MS = 20_000
-# Seconds that an interrupted call or an exiting program waits for an unresponsive hub.
-_EXIT_TIMEOUT = 1.0
-
-
-class _Waits:
-    """A group of waiting calls that end together. Ending a group also ends the groups that have it as their parent.
-
-    It uses no lock, because a signal handler can call `end` at any point, and a process can fork at any point.
-    """
-
-    def __init__(self, parent: _Waits | None = None) -> None:
-        self._groups: list[_Waits] = [] if parent is None else [parent, *parent._groups]
-        self._is_ended = False
-        # The callback that interrupts each wait, with the id of the process that waits.
-        self._interrupts: dict[object, tuple[int, Callable[[], object]]] = {}
-
-    @property
-    def is_ended(self) -> bool:
-        return self._is_ended or any(group._is_ended for group in self._groups)
-
-    def end(self) -> None:
-        self._is_ended = True
-        for process, interrupt in list(self._interrupts.values()):
-            if process == os.getpid():
-                interrupt()
-
-    def check(self) -> None:
-        if self.is_ended:
-            raise WaitEnded("the client was closed, or end_waits was called") from None
-
-    @contextlib.contextmanager
-    def on_end(self, interrupt: Callable[[], object]) -> Iterator[None]:
-        """Calls `interrupt` if the group ends before or during the block, from any thread and possibly repeatedly."""
-        key = object()
-        for group in (self, *self._groups):
-            group._interrupts[key] = os.getpid(), interrupt
-        try:
-            if self.is_ended:
-                interrupt()
-            yield
-        finally:
-            for group in (self, *self._groups):
-                del group._interrupts[key]
-
-
-class _LongPoll:
-    """Splits a wait of any length into requests that the hub accepts."""
-
-    def __init__(self, wait_ms: float, waits: _Waits) -> None:
-        self._deadline = time.monotonic() + wait_ms / 1000
-        self._waits = waits
-
-    @property
-    def is_over(self) -> bool:
-        return time.monotonic() >= self._deadline
-
-    def next_wait_ms(self) -> int:
-        """The wait of the next request. Raises WaitEnded if there is time left but the group has ended."""
-        remaining = (self._deadline - time.monotonic()) * 1000
-        if remaining > 0:
-            self._waits.check()
-        return round(max(0, min(remaining, _MAX_WAIT_MS)))
-
-
 # _release.py: The client's version, which Tools/version writes.
 
 __version__ = "0.6.0"
 
 # Some proxies and firewalls reject a request that has no User-Agent.
 _IDENTITY_HEADERS = {"User-Agent": f"moaiflow-python/{__version__}"}
-
-
-# _signals.py: Cooperates with the program's signal handlers.
-
-# The callbacks of the running workers with their process ids, and the handlers to restore after the last has returned.
-_stop_callbacks: list[tuple[int, Callable[[], None]]] = []
-_replaced_handlers: dict[int, Any] = {}
-
-
-def _is_from_signal_handler(error: BaseException) -> bool:
-    """Whether a signal handler raised the error. The client must not retry after it, even if it is a TimeoutError."""
-    handlers = {_code_of(signal.getsignal(number)) for number in signal.valid_signals()}
-    return any(frame.f_code in handlers for frame, _ in traceback.walk_tb(error.__traceback__))
-
-
-def _is_interrupt(error: BaseException) -> bool:
-    """Whether a signal caused a SystemExit or KeyboardInterrupt, as opposed to the code that was running."""
-    if threading.current_thread() is not threading.main_thread():
-        return False
-    # The default handler for Ctrl-C leaves no frame in the traceback.
-    is_default = signal.getsignal(signal.SIGINT) is signal.default_int_handler
-    return (is_default and isinstance(error, KeyboardInterrupt)) or _is_from_signal_handler(error)
-
-
-def _code_of(handler: object) -> types.CodeType | None:
-    """The code that runs when a function, method, partial or callable object is called."""
-    while isinstance(handler, functools.partial):
-        handler = handler.func
-    function = handler if hasattr(handler, "__code__") or not callable(handler) else type(handler).__call__
-    return getattr(function, "__code__", None)
-
-
-@contextlib.contextmanager
-def _on_stop_signal(callback: Callable[[], None]) -> Iterator[None]:
-    """Calls `callback` on SIGINT and SIGTERM during the block. Handlers that the program installed stay in place.
-
-    Does nothing outside the main thread, which alone can set handlers.
-    """
-    if threading.current_thread() is not threading.main_thread():
-        yield
-        return
-    entry = os.getpid(), callback
-    _stop_callbacks.append(entry)
-    for number in (signal.SIGINT, signal.SIGTERM):
-        handler = signal.getsignal(number)
-        is_from_asyncio_run = getattr(getattr(handler, "func", None), "__module__", None) == "asyncio.runners"
-        if handler in (signal.SIG_DFL, signal.default_int_handler) or is_from_asyncio_run:
-            _replaced_handlers[number] = signal.signal(number, _handle_stop_signal)
-    try:
-        yield
-    finally:
-        _stop_callbacks.remove(entry)
-        if not _stop_callbacks:
-            _restore_handlers()
-
-
-def _handle_stop_signal(number: int, _frame: object) -> None:
-    callbacks = [callback for process, callback in _stop_callbacks if process == os.getpid()]
-    for callback in callbacks:
-        callback()
-    if not callbacks:
-        # A forked child inherits this handler but not the workers, so the signal must have its usual effect.
-        _restore_handlers()
-        signal.raise_signal(number)
-
-
-def _restore_handlers() -> None:
-    while _replaced_handlers:
-        number, handler = _replaced_handlers.popitem()
-        if signal.getsignal(number) is _handle_stop_signal:
-            signal.signal(number, handler)
-
-
-# _retry.py: Decides when a failed request is retried, at which hub, and which error the caller gets in the end.
-
-# The errors that a transport raises when a connection or a response is broken.
-_TRANSPORT_ERRORS = (OSError, http.client.HTTPException)
-# OpenSSL's reasons for an invalid certificate, or for a server that does not speak TLS.
-_PERMANENT_TLS_ERRORS = {
-    "CERTIFICATE_VERIFY_FAILED", "HTTP_REQUEST", "PACKET_LENGTH_TOO_LONG", "RECORD_LAYER_FAILURE",
-    "WRONG_VERSION_NUMBER",
-}
-# The longest pause of `update` and `transact`, in seconds, after their first attempt and after any attempt. Longer
-# pauses waste fewer attempts on a contended part, but leave the key idle.
-_FIRST_CONFLICT_PAUSE = 0.01
-_MAX_CONFLICT_PAUSE = 0.5
-
-
-class _AttemptFailed(Exception):
-    """One attempt got no usable response."""
-
-    def __init__(
-        self, error: Exception, *, retry_after: float | None = None, had_no_effect: bool = False,
-        is_permanent: bool = False,
-    ) -> None:
-        if _is_from_signal_handler(error):
-            raise error
-        message = str(error) or type(error).__name__
-        if isinstance(error, http.client.IncompleteRead):
-            message = "the response is truncated"
-        elif isinstance(error, http.client.BadStatusLine) and not isinstance(error, ConnectionError):
-            message = f"the response is not HTTP: {_excerpt(message)}"
-        super().__init__(message)
-        self.error = error
-        # The seconds that the server asked the client to wait.
-        self.retry_after = retry_after
-        # The hub certainly did not apply the request.
-        self.had_no_effect = had_no_effect
-        # The hub may have applied the request.
-        is_reported = isinstance(error, HubError) and error.code not in ("not_the_hub", "outcome_unknown")
-        self.is_ambiguous = not (had_no_effect or is_reported)
-        # Retrying will not help until the configuration is fixed.
-        self.is_permanent = is_permanent
-
-    @staticmethod
-    def to_connect(error: Exception) -> _AttemptFailed:
-        is_permanent = getattr(error, "reason", None) in _PERMANENT_TLS_ERRORS
-        return _AttemptFailed(error, had_no_effect=True, is_permanent=is_permanent)
-
-    def final_error(
-        self, method: str, endpoint: _Endpoint, path: str, *, patience: float, timeout: float, is_ambiguous: bool
-    ) -> Exception:
-        """The error to raise if this was the last attempt. `is_ambiguous` covers the earlier attempts too."""
-        error = self.error
-        if isinstance(error, HubError):
-            # The hub's response to this attempt says nothing about earlier ones.
-            is_complete = error.code == "outcome_unknown" or not is_ambiguous
-            if self.is_permanent or (is_complete and not isinstance(error, NotTheHub)):
-                return error
-        parts = [f"{error.status} {error.detail}" if isinstance(error, HubError) else str(self)]
-        if patience:
-            parts.append(f"tried for {patience:.0f} s")
-        if is_ambiguous:
-            parts.append("the write may have been applied, so check before you repeat it")
-        if self.is_permanent:
-            parts.append("check that the certificate is valid for this host, and use https:// only with a TLS proxy")
-        elif isinstance(error, TimeoutError) and not self.had_no_effect:
-            parts.append(f"to wait longer than {timeout:g} s for a response, pass timeout= to the client")
-        elif not isinstance(error, HubError) or isinstance(error, NotTheHub):
-            parts.append("check that 'moai-flow serve' is running at that address")
-            if _might_expect_proxy(endpoint.host):
-                parts.append("the client ignores HTTP_PROXY and HTTPS_PROXY")
-        return Unreachable(f"{method} {endpoint.url}{path}: {'; '.join(parts)}")
-
-
-def _conflict_pauses() -> Iterator[float]:
-    """Yields the seconds to wait after each attempt that another write has outdated."""
-    longest = _FIRST_CONFLICT_PAUSE
-    while True:
-        yield random.uniform(0, longest)
-        longest = min(longest * 2, _MAX_CONFLICT_PAUSE)
-
-
-class _Backoff:
-    """Exponential backoff with jitter, so that clients do not all retry at once.
-
-    It lasts for `patience` seconds from the first failure. Time spent waiting at a healthy hub does not count.
-    """
-
-    def __init__(self, patience: float) -> None:
-        self._patience = patience
-        self._deadline: float | None = None
-        self._delay = 0.05
-        self._failures = 0
-        # The time until which each hub has asked not to be retried.
-        self._not_before: dict[_Endpoint, float] = {}
-
-    @property
-    def has_started(self) -> bool:
-        return self._deadline is not None
-
-    def next_delay(self, at_least: float = 0.0, *, is_endless: bool = False) -> float | None:
-        """The seconds to sleep, or None if the time is up. The last delay ends at the deadline."""
-        now = time.monotonic()
-        if self._deadline is None:
-            self._deadline = now + self._patience
-        remaining = math.inf if is_endless else self._deadline - now
-        if remaining <= 0:
-            return None
-        delay = max(self._delay * random.uniform(0.5, 1.5), at_least * random.uniform(1.0, 1.25))
-        self._delay = min(self._delay * 2, 2.0)
-        return min(delay, remaining)
-
-    def next_attempt(
-        self, endpoints: list[_Endpoint], failed: _Endpoint, retry_after: float | None, *, is_endless: bool
-    ) -> tuple[_Endpoint, float] | None:
-        """The hub to try next and the delay before that. None if the time is up and every hub has been tried."""
-        now = time.monotonic()
-        self._failures += 1
-        self._not_before[failed] = now + (retry_after or 0.0)
-        start = endpoints.index(failed) + 1
-        candidates = endpoints[start:] + endpoints[:start]
-        # One hub's Retry-After does not apply to the others.
-        delays = [max(0.0, self._not_before.get(endpoint, now) - now) for endpoint in candidates]
-        delay = self.next_delay(min(delays), is_endless=is_endless or self._failures < len(endpoints))
-        return None if delay is None else (candidates[delays.index(min(delays))], delay)
-
-
-def _cleanup_limits(error: BaseException) -> dict[str, float]:
-    """The time limits for releasing a lease or lock after `error`.
-
-    They are short if the program is exiting, the call was cancelled, or the hub is already known to be unreachable.
-    """
-    can_wait = isinstance(error, Exception) and not isinstance(error, Unreachable)
-    return {} if can_wait else {"patience": _EXIT_TIMEOUT, "timeout": _EXIT_TIMEOUT}
-
-
-def _renewal_limits(interval: float, timeout: float) -> dict[str, float]:
-    """The time limits for a heartbeat or renewal, so that a late response does not delay the next one."""
-    return {"patience": interval / 2, "timeout": min(timeout, max(interval, 1.0))}
-
-
-def _excerpt(text: str) -> str:
-    """A page's title or first words, for an error message."""
-    title = re.search(r"<title[^>]*>(.*?)</title", text[:65_536], re.IGNORECASE | re.DOTALL)
-    words = " ".join((title[1] if title else text[:200]).split())
-    words = "".join(character for character in words if character.isprintable())
-    return f'"{words[:80]}"' if words else "without content"
-
-
-def _might_expect_proxy(host: str) -> bool:
-    is_configured = any(name.lower() in ("http_proxy", "https_proxy", "all_proxy") for name in os.environ)
-    return is_configured and host not in ("localhost", "::1") and not host.startswith("127.")
 
 
 # _responses.py: Decodes responses, and tells the hub's own responses from those of proxies and other servers.
@@ -5432,6 +5775,7 @@ def _is_quiet(sock: socket.socket) -> bool:
 # the same interface.
 
 _T = TypeVar("_T")
+_TokenFunction = Callable[[], str]
 
 
 class _Runtime:
@@ -5455,6 +5799,17 @@ class _Runtime:
     def current_loop() -> object:
         """Returns None, because threads belong to no event loop."""
         return None
+
+    @staticmethod
+    def call_in(loop: Any, function: Callable[[], object]) -> None:
+        function()
+
+    @staticmethod
+    def for_thread(function: Callable[[], object], timeout: float) -> Callable[[], object]:
+        """Prepares a user's function for another thread."""
+        if inspect.iscoroutinefunction(function):
+            raise TypeError(f"{function!r} is an async function; use AsyncHub to run it")
+        return function
 
     def close(self) -> None:
         self.transport.close()
@@ -5689,38 +6044,145 @@ def _combine_changes(changes: list[CopyChange], before: JSON, after: JSON) -> Co
         combined=[part for change in changes for part in change.combined][-_MAX_COMBINED_PARTS:])
 
 
-# _copy_policy.py: The settings of a swarm that a copy must know: the size limit, and which strings are typed texts.
+# _copy_status.py: The records in which a synchronized copy describes its connection and its undelivered edits.
 
-# The limit of a swarm whose hub has not stated one.
-_DEFAULT_VALUE_BYTES = 512 << 10
+@dataclass(frozen=True)
+class CopyStatus:
+    """The state of a synchronized copy, from its `status` or `on_status`."""
 
-
-class _CopyPolicy:
-    def __init__(
-        self, value_bytes: int = _DEFAULT_VALUE_BYTES, texts: Sequence[dict[str, JSON]] = (),
-        takes_edit_rules: bool = False,
-    ) -> None:
-        self.value_bytes = value_bytes
-        self.takes_edit_rules = takes_edit_rules
-        self._texts = [(_path_segments(text["path"]), bool(text["typed"])) for text in texts]
-        # A run asks about one path many times.
-        self._last_answer: tuple[str | None, bool] = (None, False)
-
-    def is_typed(self, path: str) -> bool:
-        if path != self._last_answer[0]:
-            segments = _path_segments(path)
-            answers = (is_typed for pattern, is_typed in self._texts if _matches_pattern(segments, pattern))
-            self._last_answer = (path, next(answers, False))
-        return self._last_answer[1]
-
-    def is_typing(self, patch: Sequence[_Step] | None) -> bool:
-        """Returns whether the patch is one text step in a typed text."""
-        return patch is not None and len(patch) == 1 and "at" in patch[0] and self.is_typed(patch[0]["path"])
+    connected: bool
+    # The edits that the hub has not decided yet.
+    pending_edits: int
+    # The edits that are not on disk yet. It is 0 without a store.
+    unsaved_edits: int
+    # Why the copy has stopped, or why saving fails.
+    error: Exception | None
 
 
-def _matches_pattern(segments: list[str], pattern: list[str]) -> bool:
-    return len(segments) == len(pattern) and all(
-        wanted in ("*", segment) for segment, wanted in zip(segments, pattern, strict=True))
+@dataclass(frozen=True)
+class UnsentEdits:
+    """The edits of a copy that have no outcome. The hub may have applied those whose response was lost."""
+
+    count: int
+    # The value with and without the edits. Both are plain JSON, also for a typed copy.
+    value: JSON
+    confirmed: JSON
+
+
+@dataclass(frozen=True)
+class RefusedEdit:
+    """The edits of one rejection, which a store keeps until you pass `id` to `discard_refused`."""
+
+    id: int
+    # With `outcome_unknown`, the hub may have applied the edits.
+    code: str
+    detail: str
+    conflict_id: int | None
+    # As in `EditRejected`.
+    patch: list[dict[str, JSON]]
+    operations: list[Operation]
+
+
+class _StatusQueue:
+    """Has the current status if its reader has not seen it, so a slow reader skips some. The caller locks."""
+
+    def __init__(self, current: Callable[[], CopyStatus]) -> None:
+        self._current = current
+        self._seen = current()
+
+    def __bool__(self) -> bool:
+        return self._current() != self._seen
+
+    def take(self) -> CopyStatus | None:
+        if not self:
+            return None
+        self._seen = self._current()
+        return self._seen
+
+
+# _operations.py: Turns an edited counter, set, map or register into operations, and applies operations to a frozen
+# value.
+
+_CopyKind = Literal["document", "counter", "set", "map", "register"]
+
+_MAX_OPERATIONS = 9999
+# The types of the set elements that equal only themselves.
+_PLAIN_ELEMENTS = frozenset([str, int])
+_EMPTY_VALUES: dict[_CopyKind, JSON] = {
+    "document": _FrozenDict(), "counter": 0, "set": _FrozenList(), "map": _FrozenDict(), "register": None}
+_VALUE_CLASSES: dict[_CopyKind, type] = {"counter": int, "set": list, "map": dict}
+
+
+def _check_value_class(kind: _CopyKind, value: JSON) -> None:
+    if kind in _VALUE_CLASSES and (not isinstance(value, _VALUE_CLASSES[kind]) or isinstance(value, bool)):
+        actual = next(each for each in type(value).__mro__ if each.__module__ == "builtins")
+        raise TypeError(f"the value of a {kind} must be {_VALUE_CLASSES[kind].__name__}, not {actual.__name__}")
+
+
+def _difference(kind: _CopyKind, before: JSON, after: JSON) -> list[Operation]:
+    """Raises TypeError or ValueError if the hub could not accept the edit."""
+    _check_value_class(kind, after)
+    operations: list[Operation] = []
+    if kind == "set":
+        old = _by_identity(before)
+        new = _by_identity(after)
+        operations += [{"op": "remove", "element": old[key]} for key in old if key not in new]
+        operations += [{"op": "add", "element": new[key]} for key in new if key not in old]
+    elif kind == "map":
+        names = sorted(_changed_names(before, after))
+        operations += [{"op": "remove_field", "field": name} for name in names if name not in after]
+        operations += [
+            {"op": "put", "field": name, "value": after[name]} for name in names
+            if name in after and not (name in before and _is_same(before[name], after[name]))]
+    elif not _is_same(before, after):
+        operations.append(
+            {"op": "increment", "by": _int64(after - before)} if kind == "counter"
+            else {"op": "assign", "value": after})
+    if len(operations) > _MAX_OPERATIONS:
+        raise ValueError(f"the edit has {len(operations)} operations, but the limit is {_MAX_OPERATIONS}; split it")
+    return operations
+
+
+def _apply(kind: _CopyKind, value: JSON, operations: Sequence[Operation]) -> JSON:
+    """Returns a new value. New set elements come last, until the hub has ordered them."""
+    if not operations:
+        return value
+    if kind == "counter":
+        return value + sum(operation["by"] for operation in operations)
+    if kind == "register":
+        return operations[-1]["value"]
+    if kind == "set":
+        elements = _by_identity(value)
+        for operation in operations:
+            if operation["op"] == "add":
+                elements |= _by_identity([operation["element"]])
+            else:
+                elements.pop(_element_identity(operation["element"]), None)
+        return _FrozenList(elements.values())
+    fields = dict(value)
+    for operation in operations:
+        if operation["op"] == "put":
+            fields[operation["field"]] = operation["value"]
+        else:
+            fields.pop(operation["field"], None)
+    return _FrozenDict(sorted(fields.items()))
+
+
+def _int64(number: int) -> int:
+    if not -(1 << 63) <= number < 1 << 63:
+        raise ValueError(f"{number} does not fit into a 64-bit integer")
+    return number
+
+
+def _by_identity(elements: list[JSON]) -> dict[object, JSON]:
+    if _PLAIN_ELEMENTS.issuperset(map(type, elements)):
+        return dict(zip(elements, elements, strict=True))
+    return {_element_identity(element): element for element in elements}
+
+
+def _element_identity(element: JSON) -> object:
+    """Python considers True, 1 and 1.0 equal, but the hub does not."""
+    return element if type(element) in _PLAIN_ELEMENTS else _canonical_json(element)
 
 
 # _held_paths.py: The paths at which a copy shows its own pending edits instead of the confirmed value.
@@ -5805,17 +6267,22 @@ class _Collision(Exception):
 
     def __init__(self, contested_text: str | None = None) -> None:
         super().__init__()
-        # The path of the text, if both steps remove a part of it.
+        # The path of the text, if the steps collide with a removal.
         self.contested_text = contested_text
 
 
-def _move_past(local: Sequence[_Step], foreign: _Step) -> tuple[list[_Step], _Step]:
-    """Both apply to one value. Returns `local` as it applies after `foreign`, and the reverse. Raises _Collision."""
+def _move_past(local: Sequence[_Step], foreign: _Step) -> tuple[list[_Step], _Step | None]:
+    """Both apply to one value. Returns `local` as it applies after `foreign`, and the reverse. Raises _Collision.
+
+    The foreign step becomes None if `local` removes all that it removes.
+    """
     moved = []
+    rest: _Step | None = foreign
     for step in local:
-        moved_step, foreign = _move_steps(step, foreign)
-        moved.append(moved_step)
-    return moved, foreign
+        if rest is not None:
+            step, rest = _move_steps(step, rest)
+        moved.append(step)
+    return moved, rest
 
 
 def _moved_patch(local: list[_Step], foreign: Sequence[_Step]) -> list[_Step] | None:
@@ -5828,7 +6295,7 @@ def _moved_patch(local: list[_Step], foreign: Sequence[_Step]) -> list[_Step] | 
     return local
 
 
-def _move_steps(local: _Step, foreign: _Step) -> tuple[_Step, _Step]:
+def _move_steps(local: _Step, foreign: _Step) -> tuple[_Step, _Step | None]:
     if local["path"] == foreign["path"]:
         return _move_ranges(local, foreign)
     if local["path"].startswith(foreign["path"] + "/"):
@@ -5838,7 +6305,7 @@ def _move_steps(local: _Step, foreign: _Step) -> tuple[_Step, _Step]:
     return local, foreign
 
 
-def _move_ranges(local: _Step, foreign: _Step) -> tuple[_Step, _Step]:
+def _move_ranges(local: _Step, foreign: _Step) -> tuple[_Step, _Step | None]:
     position = "at" if "at" in local else "index"
     if position not in local or position not in foreign:
         raise _Collision
@@ -5846,11 +6313,29 @@ def _move_ranges(local: _Step, foreign: _Step) -> tuple[_Step, _Step]:
     local_length, foreign_length = length(local["old"]), length(foreign["old"])
     is_local_first = local[position] + local_length <= foreign[position]
     is_foreign_first = foreign[position] + foreign_length <= local[position]
+    if position == "at":
+        shared = min(local["at"] + local_length, foreign["at"] + foreign_length) - max(local["at"], foreign["at"])
+        if shared > 0 and not foreign["new"] and (not local["new"] or shared == local_length == foreign_length):
+            rest = _without_shared(foreign, local["at"], shared)
+            return _without_shared(local, foreign["at"], shared) | {"contested": True}, rest if rest["old"] else None
+        if shared >= 0 and foreign["new"] and _is_contest(local, foreign):
+            raise _Collision(local["path"])
     if is_local_first and (not is_foreign_first or local.get("continues")):
         return local, foreign | {position: foreign[position] + length(local["new"]) - local_length}
     if is_foreign_first:
         return local | {position: local[position] + length(foreign["new"]) - foreign_length}, foreign
     raise _Collision(local["path"] if position == "at" and local_length and foreign_length else None)
+
+
+def _without_shared(step: _Step, other_start: int, shared: int) -> _Step:
+    old = step["old"].encode()
+    start = max(0, other_start - step["at"])
+    return step | {"at": min(step["at"], other_start), "old": (old[:start] + old[start + shared:]).decode()}
+
+
+def _is_contest(local: _Step, foreign: _Step) -> bool:
+    """Whether the authors may be replacing the same characters, which they have both removed."""
+    return bool(local.get("contested") or (foreign.get("contested") and local.get("continues") and local["new"]))
 
 
 def _move_below(step: _Step, above: _Step) -> _Step:
@@ -5865,87 +6350,6 @@ def _move_below(step: _Step, above: _Step) -> _Step:
     return step | {"path": f"{above['path']}/{index + len(above['new']) - len(above['old'])}{slash}{rest}"}
 
 
-# _operations.py: Turns an edited counter, set, map or register into operations, and applies operations to a frozen
-# value.
-
-_CopyKind = Literal["document", "counter", "set", "map", "register"]
-
-_MAX_OPERATIONS = 9999
-# The types of the set elements that equal only themselves.
-_PLAIN_ELEMENTS = frozenset([str, int])
-_EMPTY_VALUES: dict[_CopyKind, JSON] = {
-    "document": _FrozenDict(), "counter": 0, "set": _FrozenList(), "map": _FrozenDict(), "register": None}
-_VALUE_CLASSES: dict[_CopyKind, type] = {"counter": int, "set": list, "map": dict}
-
-
-def _difference(kind: _CopyKind, before: JSON, after: JSON) -> list[Operation]:
-    """Raises TypeError or ValueError if the hub could not accept the edit."""
-    if kind != "register" and (not isinstance(after, _VALUE_CLASSES[kind]) or isinstance(after, bool)):
-        actual = next(each for each in type(after).__mro__ if each.__module__ == "builtins")
-        raise TypeError(f"the value of a {kind} must be {_VALUE_CLASSES[kind].__name__}, not {actual.__name__}")
-    operations: list[Operation] = []
-    if kind == "set":
-        old = _by_identity(before)
-        new = _by_identity(after)
-        operations += [{"op": "remove", "element": old[key]} for key in old if key not in new]
-        operations += [{"op": "add", "element": new[key]} for key in new if key not in old]
-    elif kind == "map":
-        names = sorted(_changed_names(before, after))
-        operations += [{"op": "remove_field", "field": name} for name in names if name not in after]
-        operations += [
-            {"op": "put", "field": name, "value": after[name]} for name in names
-            if name in after and not (name in before and _is_same(before[name], after[name]))]
-    elif not _is_same(before, after):
-        operations.append(
-            {"op": "increment", "by": _int64(after - before)} if kind == "counter"
-            else {"op": "assign", "value": after})
-    if len(operations) > _MAX_OPERATIONS:
-        raise ValueError(f"the edit has {len(operations)} operations, but the limit is {_MAX_OPERATIONS}; split it")
-    return operations
-
-
-def _apply(kind: _CopyKind, value: JSON, operations: Sequence[Operation]) -> JSON:
-    """Returns a new value. New set elements come last, until the hub has ordered them."""
-    if not operations:
-        return value
-    if kind == "counter":
-        return value + sum(operation["by"] for operation in operations)
-    if kind == "register":
-        return operations[-1]["value"]
-    if kind == "set":
-        elements = _by_identity(value)
-        for operation in operations:
-            if operation["op"] == "add":
-                elements |= _by_identity([operation["element"]])
-            else:
-                elements.pop(_element_identity(operation["element"]), None)
-        return _FrozenList(elements.values())
-    fields = dict(value)
-    for operation in operations:
-        if operation["op"] == "put":
-            fields[operation["field"]] = operation["value"]
-        else:
-            fields.pop(operation["field"], None)
-    return _FrozenDict(sorted(fields.items()))
-
-
-def _int64(number: int) -> int:
-    if not -(1 << 63) <= number < 1 << 63:
-        raise ValueError(f"{number} does not fit into a 64-bit integer")
-    return number
-
-
-def _by_identity(elements: list[JSON]) -> dict[object, JSON]:
-    if _PLAIN_ELEMENTS.issuperset(map(type, elements)):
-        return dict(zip(elements, elements, strict=True))
-    return {_element_identity(element): element for element in elements}
-
-
-def _element_identity(element: JSON) -> object:
-    """Python considers True, 1 and 1.0 equal, but the hub does not."""
-    return element if type(element) in _PLAIN_ELEMENTS else _canonical_json(element)
-
-
 # _pending_edits.py: The records that a synchronized copy keeps of its open drafts and its pending edits.
 
 @dataclass(slots=True)
@@ -5955,6 +6359,7 @@ class _RunEnd:
     path: str
     offset: int
     held: frozenset[_HeldPath]
+    is_contested: bool = False
 
     def is_continued_by(self, patch: list[_Step]) -> bool:
         step = patch[0]
@@ -5962,8 +6367,9 @@ class _RunEnd:
             step["at"] == self.offset or step["at"] + _utf8_length(step["old"]) == self.offset)
 
     def moved(self, patch: list[_Step]) -> _RunEnd | None:
-        moved = _moved_patch([{"path": self.path, "at": self.offset, "old": "", "new": "", "continues": True}], patch)
-        return None if moved is None else _RunEnd(moved[0]["path"], moved[0]["at"], self.held)
+        key = {"path": self.path, "at": self.offset, "old": "", "new": " ", "continues": True}
+        moved = _moved_patch([key | {"contested": self.is_contested}], patch)
+        return None if moved is None else _RunEnd(moved[0]["path"], moved[0]["at"], self.held, self.is_contested)
 
 
 @dataclass(eq=False, slots=True)
@@ -5995,13 +6401,194 @@ class _PendingEdit:
     # The patch as it applies after the confirmed value and the earlier previews.
     preview: list[_Step] | None = None
     has_numeric_strings: bool = False
-    # Names the numeric strings, if the edit also changes a text that looks like one.
+    # Names the text of an append, or the numeric strings if the edit also changes a text that looks like one.
     rules: dict[str, str] | None = None
     continues_run: bool = False
     is_contested: bool = False
     follows_rejected: bool = False
     is_decided: bool = False
     rejection: EditRejected | None = None
+    # Set with the rejection.
+    released_patch: _ReleasedPatch | None = None
+
+    def inherit_contest(self) -> None:
+        """Takes the mark of the shared removal before it, if it continues that run."""
+        if self.preview is not None and self.preview[0].get("continues"):
+            self.preview = [self.preview[0] | {"contested": True}]
+
+
+def _chained_groups(edits: Iterable[_PendingEdit]) -> list[list[_PendingEdit]]:
+    """Groups the patch edits that each began with the result of the previous one, and are all marked or unmarked."""
+    groups: list[list[_PendingEdit]] = []
+    for edit in edits:
+        if groups and not edit.lead and edit.follows_rejected == groups[-1][0].follows_rejected:
+            groups[-1].append(edit)
+        elif edit.patch:
+            groups.append([edit])
+    return groups
+
+
+# _earlier_ids.py: The IDs under which a stored copy sends the edits of earlier openings
+# (docs/internals/CopyProtocol.md, "Stores").
+
+_RESTORED_DETAIL = (
+    "the store was restored from an older state, and the hub no longer knows whether it has accepted this edit; check "
+    "the value, and edit again if necessary")
+
+
+@dataclass
+class _EarlierID:
+    id: str
+    last_edit: int
+
+    def order_later_edits(self, decided: list[_PendingEdit], pending: Iterable[_PendingEdit], cursor: str) -> None:
+        """Keeps the hub from taking the operations of later IDs as concurrent with the decided ones."""
+        if changed := {part for edit in decided for part in _operated_parts(edit)}:
+            for edit in pending:
+                if edit.number > self.last_edit and not changed.isdisjoint(_operated_parts(edit)):
+                    edit.base = cursor
+
+
+def _widened_rejection(update: dict[str, JSON], oldest_edit: int, seen_revision: int) -> dict[str, JSON] | None:
+    """The update's rejection. For a restored store, it includes the edits whose rejections the hub has forgotten."""
+    rejection: dict[str, JSON] | None = update.get("rejection")
+    if rejection and update.get("earlier_rejection", 0) > seen_revision and oldest_edit < rejection["first"]:
+        return {"first": oldest_edit, "n": rejection["n"], "code": "outcome_unknown", "detail": _RESTORED_DETAIL}
+    return rejection
+
+
+def _operated_parts(edit: _PendingEdit) -> list[object]:
+    """The elements or fields that the edit changes, with None for a register."""
+    return [
+        _element_identity(operation["element"]) if "element" in operation else operation.get("field")
+        for operation in edit.operations if operation["op"] != "increment"]
+
+
+# _appends.py: Appends to a text of a document (docs/internals/CopyProtocol.md, "Appending").
+
+_MAX_KNOWN_ITEMS = 256
+
+
+@dataclass(slots=True)
+class _AppendTarget:
+    # A JSON Pointer, with an index in place of each id.
+    path: str
+    rules: dict[str, str]
+    # A string, None or _ABSENT.
+    text: JSON
+
+
+class _TextFinder:
+    """Remembers the indexes of items, so that a stream of tokens does not search a long list for each."""
+
+    def __init__(self, key: str) -> None:
+        self._key = key
+        self._indexes: dict[_Path, int] = {}
+
+    def find(self, value: JSON, path: str) -> _AppendTarget:
+        """Raises ValueError if the path cannot have a text."""
+        segments = _parse_path(path)
+        keys: list[str | int] = []
+        for depth, segment in enumerate(segments):
+            if not isinstance(value, (dict, list)):
+                raise ValueError(  # noqa: TRY004
+                    f"{self._key} has no object or list at {_format_path(segments[:depth])!r}; create it with edit()")
+            keys.append(segment if isinstance(value, dict) else self._index(value, segments[:depth + 1]))
+            value = _child(value, keys[-1])
+        if not (value is _ABSENT or value is None or isinstance(value, str)):
+            raise ValueError(f"the value of {self._key} at {path!r} is not a string; change it with edit()")
+        pattern = _format_path(tuple(key if isinstance(key, str) else "*" for key in keys))
+        return _AppendTarget(_format_path(tuple(map(str, keys))), {pattern: "text"}, value)
+
+    def _index(self, items: list[JSON], path: _Path) -> int:
+        index = self._indexes.pop(path, None)
+        if index is None or not _has_selected_id(_child(items, index), path[-1]):
+            index = _list_position(items, path[-1])
+        if index is None or index == len(items):
+            raise ValueError(
+                f"{self._key} has no item at {_format_path(path)!r}, or more than one; add or correct it with edit()")
+        self._indexes[path] = index
+        if len(self._indexes) > _MAX_KNOWN_ITEMS:
+            del self._indexes[next(iter(self._indexes))]
+        return index
+
+
+@dataclass(slots=True)
+class _AppendBurst:
+    """Consecutive appends to one text, which are pending edits but are not in the shown value yet.
+
+    Applying each would copy the text and the lists above it, so a token's cost would grow with the document.
+    """
+
+    # The path as the program has written it.
+    given_path: str
+    target: _AppendTarget
+    held: frozenset[_HeldPath]
+    start: int
+    end: int
+    # The size of the shown value with the appends.
+    size: int
+    appended_at: float
+    texts: list[str] = field(default_factory=list)
+
+    def add(self, number: int, text: str, size: int, now: float) -> _PendingEdit:
+        patch = [{"path": self.target.path, "at": self.end, "old": "", "new": text, "continues": True}]
+        self.texts.append(text)
+        self.end += _utf8_length(text)
+        self.size = size
+        self.appended_at = now
+        return _PendingEdit(
+            number, None, now, [], patch, [], self.held, patch, rules=self.target.rules, continues_run=True)
+
+
+# _copy_policy.py: The settings of a swarm that a copy must know: the size limit, and which strings are typed texts.
+
+# The limit of a swarm whose hub has not stated one.
+_DEFAULT_VALUE_BYTES = 512 << 10
+# The most paths that a copy remembers from the rules of its edits.
+_MAX_EDIT_TEXTS = 256
+
+
+class _CopyPolicy:
+    def __init__(self) -> None:
+        # The patterns to which the copy's edits have given the rule `text`, oldest first.
+        self._edit_texts: dict[str, tuple[list[str], bool]] = {}
+        self.update({"value_bytes": _DEFAULT_VALUE_BYTES, "texts": []})
+
+    def update(self, fields: dict[str, JSON]) -> None:
+        """Takes the `policy` of an update."""
+        self.fields = fields
+        self.value_bytes: int = fields["value_bytes"]
+        self.takes_edit_rules: bool = fields.get("edit_rules", False)
+        self._texts = [(_path_segments(text["path"]), bool(text["typed"])) for text in fields["texts"]]
+        if self.takes_edit_rules:
+            self._texts += self._edit_texts.values()
+        # A run asks about one path many times.
+        self._last_answer: tuple[str | None, bool] = (None, False)
+
+    def add_texts(self, rules: dict[str, str]) -> None:
+        for path, rule in rules.items():
+            if rule == "text" and path not in self._edit_texts:
+                self._edit_texts[path] = (_path_segments(path), True)
+                if len(self._edit_texts) > _MAX_EDIT_TEXTS:
+                    del self._edit_texts[next(iter(self._edit_texts))]
+                self.update(self.fields)
+
+    def is_typed(self, path: str) -> bool:
+        if path != self._last_answer[0]:
+            segments = _path_segments(path)
+            answers = (is_typed for pattern, is_typed in self._texts if _matches_pattern(segments, pattern))
+            self._last_answer = (path, next(answers, False))
+        return self._last_answer[1]
+
+    def is_typing(self, patch: Sequence[_Step] | None) -> bool:
+        """Returns whether the patch has only text steps in typed texts."""
+        return patch is not None and all("at" in step and self.is_typed(step["path"]) for step in patch)
+
+
+def _matches_pattern(segments: list[str], pattern: list[str]) -> bool:
+    return len(segments) == len(pattern) and all(
+        wanted in ("*", segment) for segment, wanted in zip(segments, pattern, strict=True))
 
 
 # _previews.py: The value that a map, register or document shows (docs/internals/CopyProtocol.md, "The value that a copy
@@ -6034,6 +6621,16 @@ class _Previews:
                 return
         self.held.add(edit.paths)
 
+    def restore(self, edits: list[_PendingEdit], foreign: list[_Step] | None, policy: _CopyPolicy) -> None:
+        """Adds a chained group from a store. `foreign` leads from its start to `value`, if it can have previews."""
+        for edit in edits:
+            if foreign is None or edit.is_contested or self.held.overlaps(edit.paths):
+                self.held.add(edit.paths)
+            else:
+                edit.preview = edit.patch
+        self.move(edits, foreign or [], policy)
+        self.rebuild(self.value, edits)
+
     def release(self, edit: _PendingEdit) -> None:
         """Lets go of the paths of an edit that is decided or about to be marked."""
         if edit.preview is None and not edit.follows_rejected:
@@ -6053,19 +6650,21 @@ class _Previews:
                 if moves > _MAX_MOVES:
                     self.drop(edits)
                     return None
-                moved.append(self._move_step(edits, step, policy))
+                if rest := self._move_step(edits, step, policy):
+                    moved.append(rest)
             else:
                 moved.append(step)
         return moved if all(edit.preview is not None for edit in edits) else None
 
-    def _move_step(self, edits: list[_PendingEdit], foreign: _Step, policy: _CopyPolicy) -> _Step:
+    def _move_step(self, edits: list[_PendingEdit], foreign: _Step | None, policy: _CopyPolicy) -> _Step | None:
         lost = _PathSet()
         for edit in edits:
             if edit.preview is None:
                 continue
             if not lost.overlaps(edit.paths):
                 try:
-                    edit.preview, foreign = _move_past(edit.preview, foreign)
+                    if foreign is not None:
+                        edit.preview, foreign = _move_past(edit.preview, foreign)
                     continue
                 except _Collision as collision:
                     text = collision.contested_text
@@ -6090,6 +6689,129 @@ class _Previews:
 
 def _with_previews(value: JSON, edits: Sequence[_PendingEdit]) -> JSON:
     return _patched(value, [step for edit in edits for step in edit.preview or ()])
+
+
+# _text_runs.py: Where a copy is typing and appending (docs/internals/CopyProtocol.md, "Runs" and "Typing").
+
+_MAX_APPEND_ENDS = 64
+# The seconds after which an append starts a new run, and after which a run is no longer refused.
+_APPEND_MEMORY = 10.0
+_REFUSAL_MEMORY = 2.0
+
+
+@dataclass(slots=True)
+class _LatestRun:
+    first_edit: int
+    path: str
+    held: frozenset[_HeldPath]
+    # The value that the run's last edit left, and the range that the run has added to its text.
+    after: JSON
+    start: int
+    end: int
+    refused_until: float = -math.inf
+
+    def has_place(self, offset: int, shown: JSON) -> bool:
+        old = _value_at(self.after, self.path)
+        new = _value_at(shown, self.path)
+        start = self.start
+        end = self.end
+        for step in _text_differences(self.path, old, new, is_typed=True) if old != new else ():
+            old_end = step["at"] + _utf8_length(step["old"])
+            growth = step["at"] + _utf8_length(step["new"]) - old_end
+            if step["at"] <= end:
+                start = start + growth if old_end < start else min(start, step["at"])
+                end = max(end, old_end) + growth
+        return start <= offset <= end
+
+    def extend(self, text: str, after: JSON) -> None:
+        self.end += _utf8_length(text)
+        self.after = after
+
+
+class _TextRuns:
+    def __init__(self) -> None:
+        self.end: _RunEnd | None = None
+        # The latest run, if it is in a typed text and no other edit has followed it.
+        self.latest: _LatestRun | None = None
+        # The end and the time of the last append to each path, oldest first.
+        self._appends: dict[str, tuple[_RunEnd, float]] = {}
+
+    @property
+    def ends(self) -> list[_RunEnd]:
+        return [end for end, _ in self._appends.values()] + ([self.end] if self.end else [])
+
+    def append_end(self, path: str, now: float) -> _RunEnd | None:
+        end, appended_at = self._appends.get(path, (None, -math.inf))
+        return end if now - appended_at <= _APPEND_MEMORY else None
+
+    def note_append(self, end: _RunEnd, now: float) -> None:
+        self._appends[end.path] = (end, now)
+        if len(self._appends) > _MAX_APPEND_ENDS:
+            del self._appends[next(iter(self._appends))]
+
+    def note_burst(self, text: str, shown: JSON, now: float) -> None:
+        """Takes appends that directly followed the last edit, which was an append too."""
+        if self.latest is not None:
+            self.latest.extend(text, shown)
+        if self.end is not None:
+            self.end = replace(self.end, offset=self.end.offset + _utf8_length(text))
+            self.note_append(self.end, now)
+
+    def forget(self, path: str) -> None:
+        self._appends.pop(path, None)
+        if self.latest is not None and self.latest.path == path:
+            self.latest = None
+
+    def note_edit(self, edit: _PendingEdit, shown: JSON, steps: list[_Step] | None, *, is_typing: bool) -> None:
+        """`steps` have led to `shown`. They are None if the edit is marked or has collided."""
+        if steps is None:
+            changed = _PathSet(edit.paths)
+            self._appends = {path: each for path, each in self._appends.items() if not changed.overlaps(each[0].held)}
+        for step in steps or ():
+            self._appends.pop(step["path"], None)
+            if self._appends and "at" not in step:
+                self._move_past(step)
+        if steps is None or len(steps) > 1 or "at" not in steps[0]:
+            self.end = None
+            self.latest = None
+            return
+        step = steps[0]
+        end = _RunEnd(step["path"], step["at"] + _utf8_length(step["new"]), edit.paths)
+        run = _LatestRun(edit.number, end.path, end.held, shown, step["at"], end.offset)
+        earlier = self.latest
+        if earlier and earlier.refused_until == -math.inf and self.end and self.end.is_continued_by(steps):
+            run.first_edit = earlier.first_edit
+            run.start = min(run.start, self.end.offset - (earlier.end - earlier.start))
+        self.end = end
+        self.latest = run if is_typing else None
+
+    def move(self, steps_for: Callable[[_RunEnd], list[_Step]]) -> None:
+        """Moves each end past the steps by which its text has changed."""
+        self.end = self.end and self.end.moved(steps_for(self.end))
+        moved = [(end.moved(steps_for(end)), appended_at) for end, appended_at in self._appends.values()]
+        self._appends = {end.path: (end, appended_at) for end, appended_at in moved if end}
+
+    def _move_past(self, step: _Step) -> None:
+        self.move(lambda _: [step])
+
+    def note_outcomes(self, decided: list[_PendingEdit], pending: Sequence[_PendingEdit], now: float) -> None:
+        self._appends = {path: each for path, each in self._appends.items() if self.append_end(path, now)}
+        conflicts = (edit for edit in decided if edit.rejection and edit.rejection.code == "merge_conflict")
+        if (run := self.latest) and any(edit.number >= run.first_edit for edit in conflicts):
+            run.refused_until = now + _REFUSAL_MEMORY
+        steps = next((edit.preview for edit in reversed(decided) if edit.rejection is None), None)
+        if steps and len(steps) == 1 and steps[0].get("contested") and not steps[0]["new"]:
+            if pending:
+                pending[0].inherit_contest()
+            elif self.end:
+                self.end = replace(self.end, is_contested=True)
+
+    def refused_run_of(self, step: _Step, shown: JSON, now: float) -> _LatestRun | None:
+        """The refused run to which an editor's step belongs."""
+        run = self.latest
+        if run is None or now >= run.refused_until or step["old"] or step["path"] != run.path:
+            return None
+        return run if run.has_place(step["at"], shown) else None
 
 
 # _value_sizes.py: Keeps the size of a copy's value in bytes of canonical JSON, without encoding the whole value for
@@ -6151,6 +6873,8 @@ def _items_size(items: list[JSON]) -> int:
 # shows.
 
 _MAX_PENDING_EDITS = 10_000
+# The base of an operation of a stored copy that has never connected.
+_NO_CURSOR = "0000000000000000-0"
 
 
 class _EditLog:
@@ -6158,24 +6882,35 @@ class _EditLog:
 
     def __init__(self, key: str, kind: _CopyKind) -> None:
         self._key = key
-        self._kind: _CopyKind = kind
+        self.kind: _CopyKind = kind
         self._drafts: set[_OpenDraft] = set()
         self._previews = _Previews()
         self._shown = _ABSENT
         self._meter = _SizeMeter()
-        self._run_end: _RunEnd | None = None
+        self._burst: _AppendBurst | None = None
         # The value that the oldest pending patch edit began with, and the value that the newest one left.
         self._first_before = _ABSENT
         self._last_after = _ABSENT
         self.policy = _CopyPolicy()
+        self.runs = _TextRuns()
         self.pending: collections.deque[_PendingEdit] = collections.deque()
         self.newest = 0
         self.confirmed = _ABSENT
         self.cursor: str | None = None
+        self._first_base = _NO_CURSOR
 
     @property
     def value(self) -> JSON:
-        return self.or_empty(self._shown)
+        return self.or_empty(self.shown)
+
+    @property
+    def shown(self) -> JSON:
+        self._end_burst()
+        return self._shown
+
+    @property
+    def oldest_patch_edit(self) -> _PendingEdit | None:
+        return next(edit for edit in self.pending if edit.patch) if self._has_patch_edit else None
 
     @property
     def decided(self) -> int:
@@ -6183,7 +6918,7 @@ class _EditLog:
         return self.newest - len(self.pending)
 
     def or_empty(self, value: JSON) -> JSON:
-        return _EMPTY_VALUES[self._kind] if value is _ABSENT else value
+        return _EMPTY_VALUES[self.kind] if value is _ABSENT else value
 
     def diff(self, old: JSON, new: JSON) -> list[_Step]:
         return _diff(old, new, self.policy.is_typed)
@@ -6192,10 +6927,42 @@ class _EditLog:
         """Leads to the value that the oldest patch edit began with, from the confirmed value or an absent value."""
         return self.diff(self.confirmed if has_base else _ABSENT, self._first_before)
 
+    def restore(self, confirmed: JSON, decided: int, pending: list[_PendingEdit], start: JSON) -> None:
+        """Fills a new log from a store. `start` is the value that the oldest patch edit began with."""
+        self.confirmed = confirmed
+        self.pending.extend(pending)
+        self.newest = decided + len(pending)
+        self._previews.value = confirmed
+        self._previews.held.add(path for edit in pending if not edit.patch for path in edit.paths)
+        self._shown = self._with_operations(confirmed)
+        for edit in pending:
+            self.policy.add_texts(edit.rules or {})
+        self._first_before = start
+        for index, group in enumerate(_chained_groups(pending)):
+            before = _patched(self._last_after, group[0].lead) if index else start
+            self._last_after = _patched(before, [step for edit in group for step in edit.patch])
+            if not group[0].follows_rejected:
+                foreign = self.diff(before, self._previews.value) if self.kind == "document" else None
+                self._previews.restore(group, foreign, self.policy)
+                held = {path for edit in group if edit.preview is None for path in edit.paths}
+                self._shown = self._previews.shown(_overlay(self._shown, self._last_after, held))
+
+    def rebase_on_creation(self, cursor: str) -> None:
+        """Takes the cursor at which a copy that has never connected has stored its initial value."""
+        self._first_base = cursor
+        for edit in self.pending:
+            edit.base = cursor
+        for draft in self._drafts:
+            draft.base = cursor
+
+    def _with_operations(self, confirmed: JSON) -> JSON:
+        operations = [operation for edit in self.pending if not edit.patch for operation in edit.operations]
+        return _apply(self.kind, self.or_empty(confirmed), operations) if operations else confirmed
+
     # Drafts
 
     def begin_draft(self) -> _OpenDraft:
-        draft = _OpenDraft(self._shown, self.cursor, self._run_end)
+        draft = _OpenDraft(self.shown, self.cursor or self._first_base, self.runs.end)
         self._drafts.add(draft)
         return draft
 
@@ -6208,8 +6975,8 @@ class _EditLog:
         `step` is the exact text step that leads to `after`, if the caller knows it.
         """
         edit = _PendingEdit(self.newest + 1, draft.base, now, [], [], [])
-        if self._kind != "document":
-            edit.operations = _difference(self._kind, self.or_empty(draft.before), after)
+        if self.kind != "document":
+            edit.operations = _difference(self.kind, self.or_empty(draft.before), after)
             edit.paths = self._changed_fields(edit.operations)
             if not edit.operations:
                 return None
@@ -6232,8 +6999,8 @@ class _EditLog:
 
     def add(self, edit: _PendingEdit, draft: _OpenDraft, after: JSON) -> None:
         """Takes the result and the arguments of `make_edit`. Raises ValueError if the value would be too large."""
-        if len(self.pending) >= _MAX_PENDING_EDITS:
-            raise RuntimeError(f"the copy of {self._key} has {_MAX_PENDING_EDITS} unsent edits; call flush() first")
+        self._check_room()
+        self._end_burst()
         if self._shown is not draft.before and edit.patch:
             # Content that is not valid Unicode must raise here, also if the copy will not show it.
             _growth(draft.before, after, edit.patch)
@@ -6241,12 +7008,30 @@ class _EditLog:
         self._check_size(edit, draft.before, shown, steps if self._shown is draft.before else None)
         if edit.patch:
             self._chain(edit, draft.before, after)
-        self._run_end = None
+        preview = steps if self.kind == "document" and not edit.follows_rejected else None
         if not edit.follows_rejected:
-            self._show(edit, shown, steps if self._kind == "document" else None)
+            self._shown = shown
+            self._previews.add(edit, preview, shown)
+        if draft.run_end is not None and draft.run_end.is_contested:
+            edit.inherit_contest()
+        self.runs.note_edit(edit, shown, preview, is_typing=self.policy.is_typing(preview))
         if edit.operations:
             for other in self._drafts:
                 other.changed |= self._changed_fields(edit.operations)
+        self._enqueue(edit)
+
+    def add_marked(self, edit: _PendingEdit, before: JSON, after: JSON) -> None:
+        """Takes an edit of a value that the copy no longer shows."""
+        self._check_room()
+        self._end_burst()
+        self._chain(edit, before, after)
+        self._enqueue(edit)
+
+    def _check_room(self) -> None:
+        if len(self.pending) >= _MAX_PENDING_EDITS:
+            raise RuntimeError(f"the copy of {self._key} has {_MAX_PENDING_EDITS} unsent edits; call flush() first")
+
+    def _enqueue(self, edit: _PendingEdit) -> None:
         self.pending.append(edit)
         self.newest = edit.number
 
@@ -6256,14 +7041,14 @@ class _EditLog:
         return bool(self.pending and self.pending[-1].patch)
 
     def _changed_fields(self, operations: list[Operation]) -> frozenset[_HeldPath]:
-        if self._kind == "map":
+        if self.kind == "map":
             return frozenset((operation["field"],) for operation in operations)
-        return frozenset([()] if self._kind == "register" else [])
+        return frozenset([()] if self.kind == "register" else [])
 
     def _shown_with(self, edit: _PendingEdit, before: JSON, after: JSON) -> tuple[JSON, list[_Step] | None]:
         """Returns the shown value with the edit, and the edit's steps as they apply to the shown value, if they do."""
         if not edit.patch:
-            return _apply(self._kind, self.value, edit.operations), None
+            return _apply(self.kind, self.value, edit.operations), None
         if self._shown is before:
             return after, edit.patch
         if (steps := _moved_patch(edit.patch, self.diff(before, self._shown))) is not None:
@@ -6271,7 +7056,7 @@ class _EditLog:
         return _overlay(self._shown, after, edit.paths), None
 
     def _check_size(self, edit: _PendingEdit, began: JSON, shown: JSON, steps: list[_Step] | None) -> None:
-        if self._kind == "counter":
+        if self.kind == "counter":
             return
         before = self._meter.size_of(self._shown)
         size = self._meter.size_of(shown) if steps is None else before + _growth(self._shown, shown, steps)
@@ -6291,45 +7076,67 @@ class _EditLog:
             edit.lead = self.diff(self._last_after, before)
         self._last_after = after
 
-    def _show(self, edit: _PendingEdit, shown: JSON, preview: list[_Step] | None) -> None:
-        self._shown = shown
-        self._previews.add(edit, preview, shown)
-        if preview is not None and len(preview) == 1 and "at" in (step := preview[0]):
-            self._run_end = _RunEnd(step["path"], step["at"] + _utf8_length(step["new"]), edit.paths)
+    # Bursts of appends
+
+    def begin_burst(self, path: str, target: _AppendTarget, now: float) -> None:
+        """Lets further appends follow the newest edit, which is an append, if all that is shown is previewed."""
+        end = self.runs.end
+        if end is not None and not self._previews.held and self.policy.is_typed(end.path):
+            size = self._meter.size_of(self._shown)
+            self._burst = _AppendBurst(path, target, end.held, end.offset, end.offset, size, now)
+
+    def extend_burst(self, path: str, text: str, now: float) -> _PendingEdit | None:
+        """Returns None if the append needs an ordinary edit."""
+        burst = self._burst
+        if burst is None or burst.given_path != path or now - burst.appended_at > _APPEND_MEMORY:
+            return None
+        size = burst.size + _json_size(text) - len('""')
+        if size > self.policy.value_bytes:
+            return None
+        self._check_room()
+        self._enqueue(burst.add(self.newest + 1, text, size, now))
+        return self.pending[-1]
+
+    def _end_burst(self) -> None:
+        burst = self._burst
+        self._burst = None
+        if burst is not None and (text := "".join(burst.texts)):
+            shown = _patched(self._shown, [{"path": burst.target.path, "at": burst.start, "old": "", "new": text}])
+            self._shown = shown
+            self._last_after = shown
+            self._previews.value = shown
+            self._meter.note(shown, burst.size)
+            self.runs.note_burst(text, shown, burst.appended_at)
 
     # Outcomes
 
     def advance(
-        self, confirmed: JSON, decided: int, rejection: dict[str, JSON] | None, patch: list[_Step] | None = None
-    ) -> dict[int, EditRejected]:
-        """Takes a new confirmed value and the outcomes up to `decided`. Returns the rejections by their numbers.
+        self, confirmed: JSON, decided: int, rejection: dict[str, JSON] | None, patch: list[_Step] | None = None,
+        now: float = 0.0,
+    ) -> list[_PendingEdit]:
+        """Takes a new confirmed value and the outcomes up to `decided`. Returns the edits that this has decided.
 
-        `patch` leads to the new value from the previous one, if the caller has it.
+        `patch` leads to the new value from the previous one, if the caller has its exact steps.
         """
-        was_run_held = self._is_run_held
+        shown = self.shown
+        held = _PathSet(self._previews.held if self.runs.ends else ())
         edits = self._take_decided(decided, rejection)
-        rejections = {edit.number: edit.rejection for edit in edits if edit.rejection is not None}
         has_marked = self._mark_followers([edit for edit in edits if edit.rejection is not None or edit.is_contested])
-        shown = self._shown
-        if self._kind in ("counter", "set"):
-            operations = [operation for edit in self.pending for operation in edit.operations]
-            self._shown = _apply(self._kind, self.or_empty(confirmed), operations) if operations else confirmed
-        elif self._kind == "document" and (self.pending or self._run_end is not None):
+        self.runs.note_outcomes(edits, self.pending, now)
+        if self.kind in ("counter", "set"):
+            self._shown = self._with_operations(confirmed)
+        elif self.kind == "document" and (self.pending or self.runs.ends):
             foreign = patch if patch is not None and not edits else self._foreign_steps(edits, confirmed)
             moved = self._move_previews(confirmed, foreign, has_undone=has_marked)
             self._shown = self._previews.shown(shown)
-            if self._run_end is not None:
-                is_exact = moved is not None and not (was_run_held or self._is_run_held)
-                self._run_end = self._run_end.moved(moved or [] if is_exact else self.diff(shown, self._shown))
+            if moved != [] or held:
+                compared = functools.cache(lambda: self.diff(shown, self._shown))
+                self.runs.move(lambda end: compared() if moved is None or held.overlaps(end.held) else moved)
         else:
             self._previews.value = confirmed
             self._shown = self._previews.shown(shown)
         self.confirmed = confirmed
-        return rejections
-
-    @property
-    def _is_run_held(self) -> bool:
-        return self._run_end is not None and self._previews.held.overlaps(self._run_end.held)
+        return edits
 
     def _take_decided(self, decided: int, rejection: dict[str, JSON] | None) -> list[_PendingEdit]:
         edits: list[_PendingEdit] = []
@@ -6341,7 +7148,8 @@ class _EditLog:
             self._previews.release(edit)
             if rejection is not None and rejection["first"] <= edit.number <= rejection["n"]:
                 edit.rejection = _rejection_of(edit, rejection)
-                edit.rejection._patch = _ReleasedPatch(self._first_before, steps, len(steps), edit.patch)
+                edit.released_patch = _ReleasedPatch(self._first_before, steps, len(steps), edit.patch)
+                edit.rejection._patch = edit.released_patch
             edit.is_decided = True
             if edit.patch and self.pending:
                 steps += edit.patch
@@ -6400,16 +7208,159 @@ def _rejection_of(edit: _PendingEdit, rejection: dict[str, JSON]) -> EditRejecte
     return error
 
 
-# _copy_state.py: One copy's side of the protocol (docs/internals/CopyProtocol.md). It has no I/O and no clock. The
-# caller locks.
+# _edit_requests.py: Selects and encodes the edits of a copy's next request (docs/internals/CopyProtocol.md, "Edits").
 
 _MAX_REQUEST_EDITS = 1000
 _MAX_REQUEST_BYTES = 1 << 20
+# The bytes of an edit with one text step, without its strings.
+_TEXT_EDIT_BYTES = 100
+
+
+def _next_edits(log: _EditLog, last: int, now: float, *, has_base: bool) -> list[dict[str, JSON]]:
+    """The oldest pending edit, and those up to the number `last` that fit into its request."""
+    candidates = itertools.islice(_edits_of_one_form(log, now, has_base), min(last - log.decided, _MAX_REQUEST_EDITS))
+    edits = [next(candidates)]
+    size = 0
+    for fields in candidates:
+        size = (size or _request_size(edits[0])) + _request_size(fields)
+        if size > _MAX_REQUEST_BYTES:
+            break
+        edits.append(fields)
+    return edits
+
+
+def _edits_of_one_form(log: _EditLog, now: float, has_base: bool) -> Iterator[dict[str, JSON]]:
+    first = log.pending[0]
+    if not first.patch:
+        for edit in itertools.takewhile(lambda edit: not edit.patch, log.pending):
+            age_ms = max(0, int((now - edit.made_at) * 1000))
+            yield {"n": edit.number, "ops": edit.operations, "base": edit.base, "age_ms": age_ms}
+    elif has_base and log.policy.is_typing(first.preview):
+        for edit in itertools.takewhile(lambda edit: log.policy.is_typing(edit.preview), log.pending):
+            fields: dict[str, JSON] = {"n": edit.number, "patch": edit.preview}
+            if edit.rules and log.policy.takes_edit_rules:
+                fields["rules"] = edit.rules
+            yield fields
+    else:
+        changed = _PathSet()
+        for edit in log.pending:
+            lead = log.first_lead(has_base=has_base) if edit is first else edit.lead
+            changed.add(_step_paths(lead))
+            # After a `from`, the hub would compare texts. In the next request, the edit keeps its exact offsets.
+            if has_base and log.policy.is_typing(edit.preview) and changed.overlaps(_step_paths(edit.patch)):
+                return
+            yield _patch_fields(log, edit, lead)
+
+
+def _step_paths(steps: list[_Step]) -> Iterator[tuple[str, ...]]:
+    return (tuple(_path_segments(step["path"])) for step in steps)
+
+
+def _patch_fields(log: _EditLog, edit: _PendingEdit, lead: list[_Step]) -> dict[str, JSON]:
+    fields: dict[str, JSON] = {"n": edit.number, "patch": edit.patch}
+    if edit.is_contested and len(edit.patch) == 1:
+        fields["patch"] = [edit.patch[0] | {"contested": True}]
+    if lead:
+        fields["from"] = lead
+    if edit.follows_rejected:
+        fields["follows_rejected"] = True
+    if log.kind != "document":
+        fields["overwrites"] = True
+    elif edit.rules and log.policy.takes_edit_rules:
+        fields["rules"] = edit.rules
+    elif edit.has_numeric_strings:
+        fields["same_change"] = "numeric_strings"
+    return fields
+
+
+def _drop_contested_marks(edits: list[dict[str, JSON]]) -> bool:
+    """Returns whether there were any. It leaves the pending edits' own steps as they are."""
+    marked = [edit for edit in edits if any("contested" in step for step in edit.get("patch", ()))]
+    for edit in marked:
+        edit["patch"] = [{name: step[name] for name in step if name != "contested"} for step in edit["patch"]]
+    return bool(marked)
+
+
+def _request_size(edit: dict[str, JSON]) -> int:
+    """The approximate bytes that an edit takes in a request. It does not encode the many edits of a run."""
+    patch = edit.get("patch", ())
+    if len(patch) == 1 and "at" in patch[0] and "from" not in edit:
+        step = patch[0]
+        return _TEXT_EDIT_BYTES + _json_size(step["path"] + step["old"] + step["new"])
+    return _json_size(edit)
+
+
+# _text_editor.py: Turns an editor's keys and a program's appends into edits (docs/internals/CopyProtocol.md, "Typing").
+
+class _TextEditor:
+    """Its methods return None if nothing has changed, and raise as `_EditLog.add` does. The caller locks."""
+
+    def __init__(self, key: str, edits: _EditLog) -> None:
+        self._edits = edits
+        self._runs = edits.runs
+        self._finder = _TextFinder(key)
+
+    def replace(self, draft: _OpenDraft, after: JSON, step: _Step, now: float) -> _PendingEdit | None:
+        """`step` leads from the start of the draft to `after`."""
+        if run := self._runs.refused_run_of(step, draft.before, now):
+            return self._continue_refused(run, step["new"], now)
+        if edit := self._edits.make_edit(draft, after, now, step):
+            self._edits.add(edit, draft, after)
+        return edit
+
+    def append(self, path: str, text: str, now: float, *, is_new_run: bool = False) -> _PendingEdit | None:
+        edits = self._edits
+        if text and not is_new_run and (edit := edits.extend_burst(path, text, now)):
+            return edit
+        before = edits.shown
+        target = self._finder.find(edits.or_empty(before) if path else before, path)
+        if is_new_run:
+            self._runs.forget(target.path)
+        if not text:
+            return None
+        edits.policy.add_texts(target.rules)
+        end = self._runs.append_end(target.path, now)
+        draft = _OpenDraft(before, edits.cursor, end)
+        if isinstance(target.text, str):
+            start = end.offset if end else _utf8_length(target.text)
+            step = {"path": target.path, "at": start, "old": "", "new": text}
+            edit = self.replace(draft, _patched(before, [step]), step, now)
+        else:
+            start = 0
+            edit = self._create(draft, target, text, now)
+        if edit is not None:
+            edit.rules = target.rules
+            if not edit.follows_rejected:
+                self._runs.note_append(_RunEnd(target.path, start + _utf8_length(text), edit.paths), now)
+                edits.begin_burst(path, target, now)
+        return edit
+
+    def _create(self, draft: _OpenDraft, target: _AppendTarget, text: str, now: float) -> _PendingEdit | None:
+        step: _Step = {"path": target.path, "new": text}
+        if target.text is None:
+            step["old"] = None
+        after = _patched(self._edits.or_empty(draft.before), [step]) if target.path else text
+        if edit := self._edits.make_edit(draft, after, now):
+            self._edits.add(edit, draft, after)
+        return edit
+
+    def _continue_refused(self, run: _LatestRun, text: str, now: float) -> _PendingEdit:
+        patch = [{"path": run.path, "at": run.end, "old": "", "new": text, "continues": True}]
+        after = _patched(run.after, patch)
+        edit = _PendingEdit(
+            self._edits.newest + 1, None, now, [], patch, [], run.held, continues_run=True, follows_rejected=True)
+        self._edits.add_marked(edit, run.after, after)
+        run.extend(text, after)
+        run.refused_until = now + _REFUSAL_MEMORY
+        return edit
+
+
+# _copy_state.py: One copy's side of the protocol (docs/internals/CopyProtocol.md). It has no I/O and no clock. The
+# caller locks.
+
 _MAX_SYNC_REQUESTS = 1000
 # The seconds between the requests of a run, in which its edits gather.
 _RUN_PAUSE = 0.015
-# The bytes of an edit with one text step, without its strings.
-_TEXT_EDIT_BYTES = 100
 # The statuses for a body that the hub does not read, for example because a value is nested too deeply.
 _UNREADABLE = (400, 413, 422)
 
@@ -6442,10 +7393,13 @@ class _Effects:
     """The effects of an update or a failed request."""
 
     patch: list[_Step] = field(default_factory=list)
-    has_decided: bool = False
-    rejections: dict[int, EditRejected] = field(default_factory=dict)
+    decided: list[_PendingEdit] = field(default_factory=list)
     lost: list[JSON] = field(default_factory=list)
     combined: list[CombinedChange] = field(default_factory=list)
+
+    @functools.cached_property
+    def rejections(self) -> dict[int, EditRejected]:
+        return {edit.number: edit.rejection for edit in self.decided if edit.rejection is not None}
 
 
 class _CopyState:
@@ -6453,11 +7407,20 @@ class _CopyState:
         self._key = key
         self._kind: _CopyKind = kind
         self.edits = _EditLog(key, kind)
+        self.texts = _TextEditor(key, self.edits)
+        # A stored copy is open under the first of these IDs, until none is left.
+        self.earlier_ids: collections.deque[_EarlierID] = collections.deque()
+        # The revision of the last update under the current ID.
+        self.seen_revision = 0
+        # The number of the last outcome that the store has, or None without a store.
+        self._saved_decided: int | None = None
         # Whether the current stream has opened the copy.
         self.is_open = False
         self._openings = 0
         self._needs_whole = False
         self._has_stale_base = False
+        # Hubs up to 0.6.0 refuse a step with `contested`.
+        self._omits_contested = False
         # The numbers of the last edit that was sent, that the hub has, and that must be sent alone.
         self._sent = 0
         self._accepted = 0
@@ -6469,6 +7432,40 @@ class _CopyState:
         # The newest edit at the time of each sync request, and the requests that await a confirmation.
         self._sync_edits: dict[str, int] = {}
         self._unconfirmed: dict[str, int] = {}
+
+    # The store
+
+    def resume(self, earlier_ids: list[_EarlierID], sent: int) -> None:
+        self.earlier_ids.extend(earlier_ids)
+        self.note_saved(decided=self.edits.decided, sent=sent)
+
+    @property
+    def sent_after_save(self) -> int:
+        """An open copy's edits count as sent once they are saved, which spares each request a second flush to disk."""
+        return max(self._sent, self._last_of_id) if self.is_open else self._sent
+
+    def note_saved(self, *, decided: int, sent: int) -> None:
+        self._saved_decided = decided
+        self._sent = sent
+
+    def leave_finished_id(self) -> bool:
+        """Returns whether the copy must now be opened under its next ID."""
+        if not self.earlier_ids or self.edits.decided < self._last_of_id:
+            return False
+        self.earlier_ids.popleft()
+        self.seen_revision = 0
+        self.disconnect()
+        return True
+
+    @property
+    def _last_of_id(self) -> int:
+        return self.earlier_ids[0].last_edit if self.earlier_ids else self.edits.newest
+
+    @property
+    def _last_sendable(self) -> int:
+        if self._saved_decided is None:
+            return self.edits.newest
+        return min(self._sent, self._last_of_id) if self._saved_decided == self.edits.decided else 0
 
     # The stream
 
@@ -6485,36 +7482,51 @@ class _CopyState:
         if self._needs_whole:
             entry["whole"] = True
         if self._sent > self.edits.decided:
-            entry["sent"] = self._sent
+            entry["sent"] = min(self._sent, self._last_of_id)
         return entry
 
-    def receive_update(self, update: dict[str, JSON]) -> _Effects:
+    def receive_update(self, update: dict[str, JSON], now: float) -> _Effects:
         """Raises _MustReconnect if the patch does not fit, and HubError if the key has another type."""
         self._check_type(update.get("crdt_type"))
+        edits = self.edits
         patch = _freeze(update["patch"])
+        parts = [] if update.get("reset") else _exact_parts(update)
         try:
-            confirmed = _patched(_ABSENT if update.get("reset") else self.edits.confirmed, patch)
+            steps = [step for part, _ in parts for step in part] if parts else patch
+            confirmed = _patched(_ABSENT if update.get("reset") else edits.confirmed, steps)
         except _PatchMisfit:
             self._needs_whole = True
             self.is_open = False
             raise _MustReconnect(f"a change of {self._key} does not fit its copy") from None
         if policy := update.get("policy"):
-            self.edits.policy = _CopyPolicy(policy["value_bytes"], policy["texts"], policy.get("edit_rules", False))
-        if update.get("reset"):
-            patch = _freeze(self.edits.diff(self.edits.confirmed, confirmed))
+            edits.policy.update(policy)
         if update.get("opened"):
             self._open()
-        decided = self.edits.decided
-        rejections = self.edits.advance(confirmed, update.get("decided", 0), update.get("rejection"), patch)
-        self.edits.cursor = update["cursor"]
+        rejection = update.get("rejection")
+        if self.earlier_ids:
+            rejection = _widened_rejection(update, edits.decided + 1, self.seen_revision)
+        effects = _Effects(patch, [], update.get("lost", []), update.get("combined", []))
+        for index, (part, decided) in enumerate(parts, 1):
+            value = confirmed if index == len(parts) else _patched(edits.confirmed, part)
+            effects.decided += edits.advance(value, min(decided, self._last_of_id), rejection, part, now)
+        rest = [] if parts else patch
+        if update.get("reset"):
+            effects.patch = _freeze(_diff(edits.confirmed, confirmed))
+            rest = None
+        decided = min(update.get("decided", 0), self._last_of_id)
+        effects.decided += edits.advance(confirmed, decided, rejection, rest, now)
+        edits.cursor = update["cursor"]
+        self.seen_revision = _cursor_revision(update["cursor"])
+        if self.earlier_ids:
+            self.earlier_ids[0].order_later_edits(effects.decided, edits.pending, update["cursor"])
         self._complete_flushes()
-        return _Effects(
-            patch, self.edits.decided > decided, rejections, update.get("lost", []), update.get("combined", []))
+        return effects
 
     def _open(self) -> None:
         self.is_open = True
         self._openings += 1
         self._needs_whole = False
+        self._omits_contested = False
         self._accepted = 0
         for flush in self._flushes:
             flush.revision = None
@@ -6532,7 +7544,7 @@ class _CopyState:
 
     @property
     def _can_send_edits(self) -> bool:
-        return bool(self.edits.pending) and self.edits.decided >= self._accepted
+        return self._accepted <= self.edits.decided < self._last_sendable
 
     @property
     def pause_end(self) -> float:
@@ -6554,53 +7566,15 @@ class _CopyState:
         # A flush goes first, so that it also ends while other threads keep editing.
         if flushes := self._unasked_flushes():
             return _EditRequest({"edits": []}, self._openings, flushes)
-        body: dict[str, JSON] = {"edits": self._next_edits(now)}
+        oldest = self.edits.decided + 1
+        last = oldest if oldest <= self._alone_until else self._last_sendable
+        body: dict[str, JSON] = {"edits": _next_edits(self.edits, last, now, has_base=not self._has_stale_base)}
+        if self._omits_contested:
+            _drop_contested_marks(body["edits"])
         if self.edits.pending[0].patch and not self._has_stale_base:
             body["base"] = self.edits.cursor
         self._sent = max(self._sent, body["edits"][-1]["n"])
         return _EditRequest(body, self._openings)
-
-    def _next_edits(self, now: float) -> list[dict[str, JSON]]:
-        count = 1 if self.edits.pending[0].number <= self._alone_until else _MAX_REQUEST_EDITS
-        candidates = itertools.islice(self._edits_of_one_form(now), count)
-        edits = [next(candidates)]
-        size = 0
-        for fields in candidates:
-            size = (size or _request_size(edits[0])) + _request_size(fields)
-            if size > _MAX_REQUEST_BYTES:
-                break
-            edits.append(fields)
-        return edits
-
-    def _edits_of_one_form(self, now: float) -> Iterator[dict[str, JSON]]:
-        """Yields the oldest pending edits that can share a request."""
-        pending = self.edits.pending
-        first = pending[0]
-        is_typing = self.edits.policy.is_typing
-        if is_typing(first.preview) and not self._has_stale_base:
-            for edit in itertools.takewhile(lambda edit: is_typing(edit.preview), pending):
-                yield {"n": edit.number, "patch": edit.preview}
-            return
-        lead = self.edits.first_lead(has_base=not self._has_stale_base) if first.patch else []
-        for edit in itertools.takewhile(lambda edit: bool(edit.patch) == bool(first.patch), pending):
-            yield self._edit_fields(edit, lead if edit is first else edit.lead, now)
-
-    def _edit_fields(self, edit: _PendingEdit, lead: list[_Step], now: float) -> dict[str, JSON]:
-        if not edit.patch:
-            age_ms = max(0, int((now - edit.made_at) * 1000))
-            return {"n": edit.number, "ops": edit.operations, "base": edit.base, "age_ms": age_ms}
-        fields: dict[str, JSON] = {"n": edit.number, "patch": edit.patch}
-        if lead:
-            fields["from"] = lead
-        if edit.follows_rejected:
-            fields["follows_rejected"] = True
-        if self._kind != "document":
-            fields["overwrites"] = True
-        elif edit.rules and self.edits.policy.takes_edit_rules:
-            fields["rules"] = edit.rules
-        elif edit.has_numeric_strings:
-            fields["same_change"] = "numeric_strings"
-        return fields
 
     def receive_response(self, request: _EditRequest, response: dict[str, JSON]) -> None:
         if request.opening != self._openings:
@@ -6612,7 +7586,7 @@ class _CopyState:
             flush.revision = _cursor_revision(response["cursor"])
         self._complete_flushes()
 
-    def receive_error(self, request: _EditRequest, error: HubError | Unreachable) -> _Effects | None:
+    def receive_error(self, request: _EditRequest, error: HubError | Unreachable, now: float) -> _Effects | None:
         """Returns None if the request must be retried after a backoff.
 
         Raises _MustReconnect, or the error itself if it fails the copy.
@@ -6630,13 +7604,15 @@ class _CopyState:
             return _Effects()
         if error.status not in _UNREADABLE or not edits:
             raise error
+        if "contested" in str(error) and _drop_contested_marks(edits):
+            self._omits_contested = True
+            return _Effects()
         if len(edits) > 1:
             self._alone_until = edits[-1]["n"]
             return _Effects()
         number = edits[0]["n"]
         rejection = {"first": number, "n": number, "code": error.code, "detail": error.detail}
-        rejections = self.edits.advance(self.edits.confirmed, number, rejection, [])
-        return _Effects(has_decided=bool(rejections), rejections=rejections)
+        return _Effects(decided=self.edits.advance(self.edits.confirmed, number, rejection, [], now))
 
     # Flushes
 
@@ -6678,17 +7654,515 @@ class _CopyState:
         return due
 
 
-def _request_size(edit: dict[str, JSON]) -> int:
-    """The approximate bytes that an edit takes in a request. It does not encode the many edits of a run."""
-    patch = edit.get("patch", ())
-    if len(patch) == 1 and "at" in patch[0] and "from" not in edit:
-        step = patch[0]
-        return _TEXT_EDIT_BYTES + _json_size(step["path"] + step["old"] + step["new"])
-    return _json_size(edit)
+def _exact_parts(update: dict[str, JSON]) -> list[tuple[list[_Step], int]]:
+    """The steps and the `decided` of each part. Consecutive foreign parts are joined, and share one work budget."""
+    parts: list[tuple[list[_Step], int]] = []
+    for part in _freeze(update.get("parts", ())):
+        if parts and not (parts[-1][1] or part.get("decided")):
+            parts[-1][0].extend(part["patch"])
+        else:
+            parts.append((list(part["patch"]), part.get("decided", 0)))
+    return parts
 
 
 def _cursor_revision(cursor: str) -> int:
     return int(cursor.rpartition("-")[2])
+
+
+# _store_file.py: The files of a copy's store: a lock, and a log of records with checksums
+# (docs/internals/CopyStores.md).
+
+_STORE_VERSION = 1
+# The bytes that may follow even a small first record. Fewer mean more rewrites, and more mean a slower opening.
+_MIN_LOG_BYTES = 1 << 20
+_CHECKSUM_FORMAT = b"%08x "
+_CHECKSUM_BYTES = len(_CHECKSUM_FORMAT % 0)
+
+
+class _StoreFile:
+    """Its methods block, and one thread uses it at a time."""
+
+    def __init__(self, folder: str | os.PathLike[str], owner: dict[str, JSON]) -> None:
+        if not os.fspath(folder):
+            raise ValueError("the store cannot be empty; name a folder")
+        self.folder = Path(folder).expanduser().absolute()
+        self._path = self.folder / "python-copy.log"
+        self._owner = owner
+        self._lock: io.FileIO | None = None
+        # Each checksum starts from the previous one, so a missing or repeated record is damage too.
+        self._checksum = 0
+        self._size = 0
+        self._first_size = 0
+
+    @property
+    def needs_rewrite(self) -> bool:
+        return not self._size or self._size - self._first_size > max(self._first_size, _MIN_LOG_BYTES)
+
+    def open(self) -> list[dict[str, JSON]]:
+        """Locks the store, and returns its records. The caller must call `close`, also after StoreError."""
+        try:
+            _create_folder(self.folder)
+            self._take_lock()
+            return self._read() if self._path.exists() else []
+        except OSError as error:
+            raise self.error("store_failed", f"cannot be opened ({error}); check the folder and its disk") from error
+
+    def close(self) -> None:
+        if self._lock is not None:
+            import fcntl
+
+            # A child that has just been forked may still have the file open.
+            with self._lock, contextlib.suppress(OSError):
+                fcntl.flock(self._lock, fcntl.LOCK_UN)
+
+    def error(self, code: str, problem: str) -> StoreError:
+        return StoreError(code, f"the store of {self._owner['key']} in {self.folder} {problem}")
+
+    def append(self, record: dict[str, JSON]) -> None:
+        size = self._size
+        # After a failure, the end of the log is unknown.
+        self._size = 0
+        line = self._line(record)
+        with open(self._path, "r+b") as file:
+            file.seek(size)
+            file.write(line)
+            file.flush()
+            _sync_to_disk(file.fileno())
+        self._size = size + len(line)
+
+    def rewrite(self, record: dict[str, JSON]) -> None:
+        self._size = 0
+        self._checksum = 0
+        line = self._line({"version": _STORE_VERSION, "owner": self._owner} | record)
+        _replace_file(self._path, line)
+        self._size = len(line)
+        self._first_size = len(line)
+
+    def _line(self, record: dict[str, JSON]) -> bytes:
+        body = _encode_json(record)
+        self._checksum = zlib.crc32(body, self._checksum)
+        return _CHECKSUM_FORMAT % self._checksum + body + b"\n"
+
+    def _take_lock(self) -> None:
+        import fcntl  # The rest of the client also works on systems without it.
+
+        self._lock = io.FileIO(self.folder / "python-copy.lock", "a")
+        _store_locks().add(self._lock)
+        try:
+            fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise self.error("store_locked", "is in use; close the other copy, or use another folder") from None
+
+    def _read(self) -> list[dict[str, JSON]]:
+        content = self._path.read_bytes()
+        *lines, tail = content.split(b"\n")
+        records: list[dict[str, JSON]] = []
+        for line in lines:
+            if (record := self._parse(line)) is None:
+                break
+            if not records:
+                self._check_header(record)
+                self._first_size = len(line) + 1
+            records.append(record)
+            self._size += len(line) + 1
+        # A kill can cut the last record short, but cannot put another byte in place of its line break.
+        if records and len(records) == len(lines) and self._parse(tail[:-1]) is None:
+            self._drop_unread()
+            return records
+        aside = self.folder / f"damaged-{hashlib.sha256(content).hexdigest()[:8]}.log"
+        _replace_file(aside, content)
+        self._drop_unread()
+        raise self.error(
+            "store_damaged", f"is damaged after {self._size} of {len(content)} bytes, so edits may be missing; the "
+            f"whole file is kept as {aside}; open the copy again to continue with the readable part")
+
+    def _parse(self, line: bytes) -> dict[str, JSON] | None:
+        body = line[_CHECKSUM_BYTES:]
+        checksum = zlib.crc32(body, self._checksum)
+        with contextlib.suppress(ValueError):
+            if line.startswith(_CHECKSUM_FORMAT % checksum) and isinstance(record := json.loads(body), dict):
+                self._checksum = checksum
+                return record
+        return None
+
+    def _check_header(self, record: dict[str, JSON]) -> None:
+        if (version := record.get("version")) != _STORE_VERSION:
+            raise self.error(
+                "store_too_new", f"has version {version}, but this client reads {_STORE_VERSION}; upgrade moaiflow")
+        if (owner := record.get("owner")) != self._owner:
+            raise self.error("store_mismatch", f"belongs to another copy, {owner}; give each copy its own folder")
+
+    def _drop_unread(self) -> None:
+        """It also flushes the rest, which a killed process may have left in the system's cache."""
+        if self._size:
+            os.truncate(self._path, self._size)
+            _sync_path(self._path)
+        else:
+            self._path.unlink()
+        _sync_path(self.folder)
+
+
+@functools.cache
+def _store_locks() -> weakref.WeakSet[io.FileIO]:
+    """A forked child closes these files, so that it does not keep its parent's stores locked."""
+    locks: weakref.WeakSet[io.FileIO] = weakref.WeakSet()
+
+    def close_all() -> None:
+        for lock in locks:
+            lock.close()
+
+    os.register_at_fork(after_in_child=close_all)
+    return locks
+
+
+def _create_folder(folder: Path) -> None:
+    if not folder.is_dir():
+        _create_folder(folder.parent)
+        folder.mkdir(exist_ok=True)
+        _sync_path(folder.parent)
+
+
+def _replace_file(path: Path, content: bytes) -> None:
+    draft = path.with_suffix(".new")
+    try:
+        with open(draft, "wb", opener=functools.partial(os.open, mode=0o600)) as file:
+            file.write(content)
+            file.flush()
+            _sync_to_disk(file.fileno())
+        draft.replace(path)
+    finally:
+        draft.unlink(missing_ok=True)
+    _sync_path(path.parent)
+
+
+def _sync_path(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        _sync_to_disk(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def _sync_to_disk(descriptor: int) -> None:
+    os.fsync(descriptor)
+    if sys.platform == "darwin":
+        import fcntl
+
+        # There, fsync leaves the data in the drive's cache. Some file systems lack this call.
+        with contextlib.suppress(OSError):
+            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+
+
+# _store_records.py: Converts between a copy's state and the records of its store (docs/internals/CopyStores.md). It has
+# no I/O. `clock_offset` is the wall clock minus the monotonic clock, in seconds.
+
+_MAX_REFUSED_EDITS = 10_000
+# With more unsaved steps of the confirmed value, the next record has the whole value instead.
+_MAX_UNSAVED_STEPS = 10_000
+# The age in seconds at which the hub may be about to forget an ID.
+_FORGETTABLE_AGE = 29 * 86_400
+# The names of an edit's optional fields in a record, and in `_PendingEdit`.
+_STORED_EDIT_FIELDS = (
+    ("base", "base"), ("ops", "operations"), ("patch", "patch"), ("from", "lead"), ("rules", "rules"),
+    ("numeric_strings", "has_numeric_strings"), ("contested", "is_contested"), ("follows_rejected", "follows_rejected"))
+
+
+@dataclass
+class _StoreRecord:
+    fields: dict[str, JSON]
+    # Whether it replaces the log.
+    is_whole: bool
+    newest_edit: int
+
+
+class _StoreRecorder:
+    """Knows what the store has, and so what its next record needs. The caller locks."""
+
+    def __init__(self, state: _CopyState, own_id: str) -> None:
+        self._state = state
+        self._own_id = own_id
+        self.refused: dict[int, RefusedEdit] = {}
+        # The edits up to this number are on disk.
+        self.saved_edit = 0
+        # What the records so far have.
+        self._edits: dict[int, dict[str, JSON]] = {}
+        self._refused_ids: set[int] = set()
+        self._policy: JSON = None
+        # The steps of the confirmed value since the last record, or None if the next must be whole.
+        self._steps: list[_Step] | None = []
+        self._may_have_new_marks = False
+
+    # Writing
+
+    def note(self, effects: _Effects) -> None:
+        self._may_have_new_marks = True
+        if self._steps is not None and len(self._steps) < _MAX_UNSAVED_STEPS:
+            self._steps += effects.patch
+        else:
+            self._steps = None
+        if rejected := [edit for edit in effects.decided if edit.rejection]:
+            first = effects.rejections[rejected[0].number]
+            operations = [operation for edit in rejected for operation in edit.operations]
+            self.refused[rejected[0].number] = RefusedEdit(
+                rejected[0].number, first.code, first.detail, first.conflict_id, _freeze(_refused_patch(rejected)),
+                _freeze(operations))
+        for edit in effects.decided:
+            self._edits.pop(edit.number, None)
+
+    def next_record(self, clock_offset: float, *, is_whole: bool) -> _StoreRecord:
+        """The record shares nothing that changes later. If it is not saved, the next one must be whole."""
+        state = self._state
+        log = state.edits
+        is_whole = is_whole or self._steps is None
+        if is_whole:
+            self._refused_ids = set()
+            self._policy = None
+        fields: dict[str, JSON] = {"cursor": log.cursor, "decided": log.decided, "sent": state.sent_after_save}
+        oldest_patch = log.oldest_patch_edit
+        if oldest_patch and (is_whole or oldest_patch.number not in self._edits):
+            fields["start"] = log.first_lead(has_base=True)
+        changed = self._changed_edits(clock_offset)
+        optional = {
+            "patch": _diff(_ABSENT, log.confirmed) if is_whole else self._steps,
+            "policy": log.policy.fields if log.policy.fields != self._policy else None,
+            "seen": state.seen_revision and {self._current_id: state.seen_revision},
+            "edits": list(self._edits.values()) if is_whole else changed,
+            "refused": [vars(self.refused[id]) for id in sorted(self.refused.keys() - self._refused_ids)],
+            "discarded": sorted(self._refused_ids - self.refused.keys()),
+        }
+        self._steps = []
+        self._policy = log.policy.fields
+        self._refused_ids = set(self.refused)
+        return _StoreRecord(fields | {name: value for name, value in optional.items() if value}, is_whole, log.newest)
+
+    def note_saved(self, record: _StoreRecord) -> None:
+        self.saved_edit = record.newest_edit
+        self._state.note_saved(decided=record.fields["decided"], sent=record.fields["sent"])
+
+    @property
+    def _current_id(self) -> str:
+        return self._state.earlier_ids[0].id if self._state.earlier_ids else self._own_id
+
+    def _changed_edits(self, clock_offset: float) -> list[dict[str, JSON]]:
+        pending = self._state.edits.pending
+        changed = []
+        for edit, saved in zip(pending, self._edits.values(), strict=False) if self._may_have_new_marks else ():
+            if (edit.follows_rejected, edit.is_contested, edit.base) != (
+                    "follows_rejected" in saved, "contested" in saved, saved.get("base")):
+                changed.append(_stored_edit(edit, saved["id"], saved["time_ms"]))
+        self._may_have_new_marks = False
+        for edit in itertools.islice(pending, len(self._edits), None):
+            changed.append(_stored_edit(edit, self._own_id, int((edit.made_at + clock_offset) * 1000)))
+        self._edits.update((edit["n"], edit) for edit in changed)
+        return changed
+
+    # Reading
+
+    def restore(self, records: list[dict[str, JSON]], initial: JSON, now: float, clock_offset: float) -> None:
+        """Gives a new copy the state of the records. `initial` counts only if they have no cursor and no edits."""
+        state = self._state
+        replay = _StoreReplay()
+        for record in records:
+            replay.add(_freeze(record))
+        last = replay.last
+        self._edits = dict(replay.edits)
+        self._policy = replay.policy
+        self.refused = replay.refused
+        self._refused_ids = set(replay.refused)
+        confirmed, start = replay.values()
+        if last["cursor"] is None and not replay.edits:
+            confirmed = initial
+            self._steps = None
+        state.edits.policy.update(replay.policy)
+        state.edits.cursor = last["cursor"]
+        pending = [_restored_edit(fields, clock_offset) for fields in replay.edits.values()]
+        state.edits.restore(confirmed, last["decided"], pending, start)
+        self.saved_edit = state.edits.newest
+        sent = last["sent"]
+        earlier = []
+        for id, group in itertools.groupby(pending, lambda edit: self._edits[edit.number]["id"]):
+            edits = list(group)
+            earlier.append(_EarlierID(id, edits[-1].number))
+            if now - edits[0].made_at >= _FORGETTABLE_AGE:
+                sent = max(sent, edits[-1].number)
+        state.resume(earlier, sent)
+        state.seen_revision = last.get("seen", {}).get(self._current_id, 0)
+
+
+class _StoreReplay:
+    """Sums up records. It applies their steps together, because each application copies parts of the value."""
+
+    def __init__(self) -> None:
+        self.last: dict[str, JSON] = {"cursor": None, "decided": 0, "sent": 0}
+        # A copy that has never connected assumes the settings of a new swarm.
+        self.policy: dict[str, JSON] = {"value_bytes": 8 << 20, "texts": [], "edit_rules": True}
+        self.edits: collections.OrderedDict[int, dict[str, JSON]] = collections.OrderedDict()
+        self.refused: dict[int, RefusedEdit] = {}
+        self._steps: list[_Step] = []
+        # The oldest patch edit began with the value after the first `_fork` of the steps, and then these.
+        self._start_steps: list[_Step] = []
+        self._fork = 0
+
+    def add(self, record: dict[str, JSON]) -> None:
+        self.last = record
+        self.policy = record.get("policy", self.policy)
+        self._steps += record.get("patch", ())
+        while self.edits and next(iter(self.edits)) <= record["decided"]:
+            number, edit = self.edits.popitem(last=False)
+            self._start_steps += [*edit.get("patch", ()), *self.edits.get(number + 1, {}).get("from", ())]
+        if "start" in record:
+            self._fork = len(self._steps)
+            self._start_steps = list(record["start"])
+        self.edits.update((edit["n"], edit) for edit in record.get("edits", ()))
+        self.refused.update((fields["id"], RefusedEdit(**fields)) for fields in record.get("refused", ()))
+        for id in record.get("discarded", ()):
+            del self.refused[id]
+
+    def values(self) -> tuple[JSON, JSON]:
+        """The confirmed value, and the value that the oldest patch edit began with."""
+        shared = _patched(_ABSENT, self._steps[:self._fork])
+        return _patched(shared, self._steps[self._fork:]), _patched(shared, self._start_steps)
+
+
+def _stored_edit(edit: _PendingEdit, id: str, time_ms: int) -> dict[str, JSON]:
+    fields = {"n": edit.number, "id": id, "time_ms": time_ms, "holds": sorted(edit.paths)}
+    for name, attribute in _STORED_EDIT_FIELDS:
+        if value := getattr(edit, attribute):
+            fields[name] = value
+    return fields
+
+
+def _restored_edit(fields: dict[str, JSON], clock_offset: float) -> _PendingEdit:
+    made_at = fields["time_ms"] / 1000 - clock_offset
+    edit = _PendingEdit(fields["n"], None, made_at, [], [], [], frozenset(map(tuple, fields["holds"])))
+    for name, attribute in _STORED_EDIT_FIELDS:
+        if name in fields:
+            setattr(edit, attribute, fields[name])
+    return edit
+
+
+def _refused_patch(edits: list[_PendingEdit]) -> list[_Step]:
+    """The steps of rejected edits as programs see them, with one step for a run of keys."""
+    patch = []
+    for group in _chained_groups(edits):
+        steps = [step for edit in group for step in edit.patch]
+        if (first := group[0].released_patch) is not None:
+            patch += replace(first, patch=steps)()
+    return patch
+
+
+# _copy_store.py: Saves a copy in the background.
+
+class _CopyStore:
+    """Both clients save in a thread, so that neither a slow disk nor a busy event loop delays the other.
+
+    Changes that arrive during one flush to disk share the next. `lock` guards the copy, and is never held during I/O.
+    """
+
+    def __init__(self, file: _StoreFile, recorder: _StoreRecorder, lock: threading.RLock) -> None:
+        self.file = file
+        self.recorder = recorder
+        self._lock = lock
+        self._wakeup = threading.Event()
+        self._thread: threading.Thread | None = None
+        self._is_closing = False
+        # These count the copy's changes: all, those that the latest attempt had, and those on disk.
+        self._changes = 1
+        self.attempted = 0
+        self.saved = 0
+        self.is_loaded = False
+        self.is_closed = False
+        # Why loading or the latest attempt to save has failed.
+        self.error: StoreError | None = None
+
+    def start(self, initial: JSON, report: Callable[[], None]) -> None:
+        """Loads the copy, and saves it from then on. It calls `report` with the lock after each step."""
+        self._thread = threading.Thread(
+            target=self._run, args=(initial, report), name="moaiflow-copy-store", daemon=True)
+        self._thread.start()
+
+    def note_change(self) -> None:
+        """The caller locks."""
+        self._changes += 1
+        if self.error is None and not self._wakeup.is_set():
+            self._wakeup.set()
+
+    def save_now(self) -> int:
+        """Ends the backoff, and returns the count that `saved` must reach."""
+        with self._lock:
+            if self.error is not None:
+                self._changes += 1
+                self._wakeup.set()
+            return self._changes
+
+    def close(self, timeout: float) -> None:
+        """Saves once more and unlocks the store, which continues in the background after `timeout` seconds."""
+        self._is_closing = True
+        self._wakeup.set()
+        if self._thread is not None and not self.is_closed:
+            self._thread.join(timeout)
+
+    def _run(self, initial: JSON, report: Callable[[], None]) -> None:
+        try:
+            self._load(initial)
+            with self._lock:
+                self.is_loaded = True
+                report()
+            self._save_until_closed(report)
+        except StoreError as error:
+            self.error = error
+        finally:
+            self.file.close()
+            with self._lock:
+                self.is_closed = True
+                report()
+
+    def _load(self, initial: JSON) -> None:
+        records = self.file.open()
+        now = time.monotonic()
+        try:
+            self.recorder.restore(records, initial, now, time.time() - now)
+        except (_PatchMisfit, AttributeError, LookupError, RecursionError, TypeError, ValueError) as error:
+            problem = f"has records that do not fit together ({error!r}); restore a backup, or use another folder"
+            raise self.file.error("store_damaged", problem) from error
+
+    def _save_until_closed(self, report: Callable[[], None]) -> None:
+        backoff = _Backoff(0)
+        while True:
+            self._wakeup.clear()
+            is_last = self._is_closing
+            if self.saved < self._changes:
+                self._save(report)
+            if is_last:
+                return
+            if self.error is not None:
+                self._wakeup.wait(backoff.next_delay(is_endless=True))
+            elif self.saved == self._changes:
+                backoff = _Backoff(0)
+                self._wakeup.wait(60.0)
+
+    def _save(self, report: Callable[[], None]) -> None:
+        with self._lock:
+            changes = self._changes
+            record = self.recorder.next_record(time.time() - time.monotonic(), is_whole=self.file.needs_rewrite)
+        failure = None
+        try:
+            (self.file.rewrite if record.is_whole else self.file.append)(record.fields)
+        except (OSError, ValueError) as error:
+            failure = self.file.error(
+                "store_failed", f"cannot be saved ({error}), so new edits are only in memory; check the folder's disk")
+            failure.__cause__ = error
+            if self.error is None:
+                _log.warning("%s", failure)
+        with self._lock:
+            self.attempted = changes
+            # A repeated failure is no new status.
+            if str(failure) != str(self.error):
+                self.error = failure
+            if failure is None:
+                self.saved = changes
+                self.recorder.note_saved(record)
+            report()
 
 
 # _callers.py: Tells apart the threads and asyncio tasks that share an object.
@@ -6788,7 +8262,6 @@ class _RejectionRouter:
     def __init__(self) -> None:
         self._authors: weakref.WeakKeyDictionary[_Caller, _Author] = weakref.WeakKeyDictionary()
         self._pending: dict[int, _Author] = {}
-        self._decided = 0
         # The authors that have unreported rejections.
         self._rejected: set[_Author] = set()
         # The rejections of authors that have left, by whether `EditOutcome.wait` had raised them.
@@ -6801,15 +8274,14 @@ class _RejectionRouter:
     def expect(self, number: int, author: _Author) -> None:
         self._pending[number] = author
 
-    def receive(self, decided: int, rejections: dict[int, EditRejected]) -> None:
-        """Takes the outcomes of the edits up to the number `decided`."""
-        for number in range(self._decided + 1, decided + 1):
+    def receive(self, decided: list[int], rejections: dict[int, EditRejected]) -> None:
+        """Takes the outcomes of the edits with the numbers `decided`."""
+        for number in decided:
             author = self._pending.pop(number, None)
             if number in rejections:
                 kept = self._abandoned if author is None else author.unreported
                 kept.add(_Rejections(1, {number: rejections[number]}))
                 self._rejected.update([author] if author else [])
-        self._decided = decided
         if rejections:
             self._forget_authors_that_left()
 
@@ -6861,11 +8333,17 @@ class _LiveCopy:
     """The part of a copy that the program's calls and the background loops share. The caller locks."""
 
     def __init__(self, agent: str, key: str, kind: _CopyKind, *, is_read_only: bool = False) -> None:
-        self.id = secrets.token_hex(8)
+        self.own_id = secrets.token_hex(8)
         self.agent = agent
         self.key = key
         self.is_read_only = is_read_only
         self.state = _CopyState(key, kind)
+        self.store: _CopyStore | None = None
+        # Whether no stream has opened the copy in this process.
+        self.is_new = True
+        # Unlike `state.is_open`, it stays true while a stored copy changes its ID.
+        self.is_connected = False
+        self._has_tried_creating = False
         # The permanent error that has stopped the copy.
         self.error: Exception | None = None
         # Why the latest attempt to connect has failed, until the copy is first opened.
@@ -6881,28 +8359,62 @@ class _LiveCopy:
         self.rejections = _RejectionRouter()
 
     @property
-    def is_new(self) -> bool:
-        return self.state.edits.cursor is None
+    def id(self) -> str:
+        return self.state.earlier_ids[0].id if self.state.earlier_ids else self.own_id
 
-    def receive_update(self, update: dict[str, JSON]) -> None:
-        shown, confirmed = self.state.edits.value, self.state.edits.confirmed
-        self._report(self.state.receive_update(update), shown, confirmed, update.get("agent_id"))
+    @property
+    def must_create_key(self) -> bool:
+        """Whether the confirmed value is only the initial value of a stored copy."""
+        edits = self.state.edits
+        return edits.cursor is None and edits.confirmed is not _ABSENT and not self._has_tried_creating
 
-    def receive_error(self, request: _EditRequest, error: HubError | Unreachable) -> bool:
+    def status(self) -> CopyStatus:
+        edits = self.state.edits
+        if self.store is None:
+            return CopyStatus(self.is_connected, len(edits.pending), 0, self.error)
+        unsaved = edits.newest - self.store.recorder.saved_edit
+        return CopyStatus(self.is_connected, len(edits.pending), unsaved, self.error or self.store.error)
+
+    def note_creation(self, cursor: str | None) -> None:
+        """`cursor` is that of the write, or None if the key was not created."""
+        self._has_tried_creating = True
+        if cursor is not None:
+            # The edits have seen the initial value. As concurrent ones, they could not remove or replace its parts.
+            self.state.edits.rebase_on_creation(cursor)
+            self._save(_Effects())
+
+    def note_edit(self) -> None:
+        if self.store is not None:
+            self.store.note_change()
+        self.notify()
+
+    def disconnect(self) -> None:
+        self.is_connected = False
+        self.state.disconnect()
+        self.notify()
+
+    def receive_update(self, update: dict[str, JSON], now: float = 0.0) -> None:
+        shown = self.state.edits.value
+        confirmed = self.state.edits.confirmed
+        effects = self.state.receive_update(update, now)
+        self.is_new = False
+        self.is_connected = self.is_connected or self.state.is_open
+        self._report(effects, shown, confirmed, update.get("agent_id"))
+
+    def receive_error(self, request: _EditRequest, error: HubError | Unreachable, now: float) -> bool:
         """Returns whether the copy can continue without a backoff."""
         shown = self.state.edits.value
-        effects = self.state.receive_error(request, error)
+        effects = self.state.receive_error(request, error, now)
         if effects is not None:
             self._report(effects, shown, self.state.edits.confirmed, self.agent)
         return effects is not None
 
     def end(self, error: Exception | None) -> None:
-        if error is not None and not self.is_new:
+        if error is not None and (self.store is not None or not self.is_new):
             _log.warning("the copy of %s has stopped: %s", self.key, error)
         self.error = error
         self.has_ended = True
-        self.state.disconnect()
-        self.notify()
+        self.disconnect()
 
     def notify(self) -> None:
         for watcher in list(self.watchers):
@@ -6912,14 +8424,20 @@ class _LiveCopy:
         """Returns the rejections that no caller has learned of, as one error."""
         return self.rejections.take_all()
 
+    def _save(self, effects: _Effects) -> None:
+        if self.store is not None:
+            self.store.recorder.note(effects)
+            self.store.note_change()
+
     def _report(self, effects: _Effects, shown: JSON, confirmed: JSON, agent: str | None) -> None:
         """`shown` and `confirmed` are the values before the effects."""
+        self._save(effects)
         first_rejection = next(iter(effects.rejections.values()), None)
         if first_rejection is not None:
             count = len(effects.rejections)
             edits_name = "an edit" if count == 1 else f"{count} edits"
             _log.warning("the hub rejected %s of %s: %s", edits_name, self.key, first_rejection)
-        self.rejections.receive(self.state.edits.decided, effects.rejections)
+        self.rejections.receive([edit.number for edit in effects.decided], effects.rejections)
         for loss in effects.lost:
             _log.warning("an edit of %s was lost: %s", self.key, loss["detail"])
             self.lost.append(loss)
@@ -6927,21 +8445,21 @@ class _LiveCopy:
         has_news = effects.patch or effects.lost or effects.rejections or effects.combined
         if self.queues and (has_news or not _is_same(shown, edits.value)):
             change = CopyChange(
-                agent, effects.has_decided, effects.patch, edits.cursor or "", effects.lost, first_rejection,
+                agent, bool(effects.decided), effects.patch, edits.cursor or "", effects.lost, first_rejection,
                 effects.combined)
             for changes in self.queues:
                 changes.put(change, confirmed, edits.confirmed)
         self.notify()
 
 
-# _sync/copy_callbacks.py: Calls the change callbacks of a client's copies, away from the loops that those callbacks may
-# wait for.
+# _sync/copy_callbacks.py: Calls the callbacks of a client's copies, away from the loops that those callbacks may wait
+# for.
 
 @dataclass(eq=False)
 class _Subscription:
     copy: _LiveCopy
-    callback: Callable[[CopyChange], object]
-    queue: _ChangeQueue = field(default_factory=_ChangeQueue)
+    callback: Callable[[Any], object]
+    queue: _ChangeQueue | _StatusQueue
 
 
 class _Dispatcher:
@@ -6950,6 +8468,7 @@ class _Dispatcher:
     def __init__(self, runtime: _Runtime, lock: threading.RLock) -> None:
         self._runtime = runtime
         self._lock = lock
+        self._loop = runtime.current_loop()
         self._inbox = _Inbox()
         self._subscriptions: set[_Subscription] = set()
         # The subscriptions that have changes, in the order of their turns.
@@ -6957,11 +8476,13 @@ class _Dispatcher:
         self._is_running = False
         self._is_idle = False
 
-    def subscribe(self, copy: _LiveCopy, callback: Callable[[CopyChange], object]) -> Callable[[], None]:
-        subscription = _Subscription(copy, callback)
+    def subscribe(
+        self, copy: _LiveCopy, queue: _ChangeQueue | _StatusQueue, callback: Callable[[Any], object]
+    ) -> Callable[[], None]:
+        subscription = _Subscription(copy, callback, queue)
 
         def watch() -> None:
-            if subscription.queue:
+            if (subscription not in self._turns or not self._is_running) and queue:
                 self._turns[subscription] = None
                 self._wake()
             if copy.has_ended:
@@ -6970,7 +8491,8 @@ class _Dispatcher:
 
         def unsubscribe() -> None:
             with self._lock:
-                copy.queues.discard(subscription.queue)
+                if isinstance(queue, _ChangeQueue):
+                    copy.queues.discard(queue)
                 copy.watchers.discard(watch)
                 self._subscriptions.discard(subscription)
                 self._turns.pop(subscription, None)
@@ -6978,7 +8500,8 @@ class _Dispatcher:
 
         with self._lock:
             if not copy.has_ended:
-                copy.queues.add(subscription.queue)
+                if isinstance(queue, _ChangeQueue):
+                    copy.queues.add(queue)
                 copy.watchers.add(watch)
                 self._subscriptions.add(subscription)
         return unsubscribe
@@ -6986,7 +8509,7 @@ class _Dispatcher:
     def _wake(self) -> None:
         if self._turns and not self._is_running:
             self._is_running = True
-            self._runtime.background("moaiflow-copy-callbacks", self._run)
+            self._runtime.call_in(self._loop, lambda: self._runtime.background("moaiflow-copy-callbacks", self._run))
         elif self._is_idle:
             self._is_idle = False
             self._inbox.wake()
@@ -7006,31 +8529,30 @@ class _Dispatcher:
             try:
                 subscription.callback(change)
             except (Exception, WaitEnded, SystemExit):  # noqa: BLE001, because the other callbacks must still run
-                _log.exception("a change callback of the copy of %s has failed", subscription.copy.key)
+                kind = "change" if isinstance(subscription.queue, _ChangeQueue) else "status"
+                _log.exception("a %s callback of the copy of %s has failed", kind, subscription.copy.key)
             except BaseException:
                 # The task was cancelled, or the callback awaited a cancelled one. The next change starts another.
                 self._is_running = False
                 raise
 
-    def _take_turn(self) -> tuple[_Subscription, CopyChange] | None:
-        subscription = next(iter(self._turns), None)
-        if subscription is None:
-            return None
-        del self._turns[subscription]
-        change = subscription.queue.take()
-        if subscription.queue:
-            self._turns[subscription] = None
-        return None if change is None else (subscription, change)
+    def _take_turn(self) -> tuple[_Subscription, object] | None:
+        while self._turns:
+            subscription = next(iter(self._turns))
+            del self._turns[subscription]
+            change = subscription.queue.take()
+            if subscription.queue:
+                self._turns[subscription] = None
+            if change is not None:
+                return subscription, change
+        return None
 
 
-# _copy_roster.py: The copies that share one stream, and the requests that are due for them. It has no I/O and no clock.
-
-_MAX_COPIES_PER_REQUEST = 1000
-
+# _copy_requests.py: The requests that a client sends for its copies.
 
 @dataclass
 class _CopyRequest:
-    """A POST below /copies."""
+    """A POST below the swarm's path."""
 
     path: str
     body: dict[str, JSON]
@@ -7038,14 +8560,41 @@ class _CopyRequest:
     has: str
     copies: list[_LiveCopy] = field(default_factory=list)
     edits: _EditRequest | None = None
+    idempotency_key: str | None = None
+
+    @property
+    def creates(self) -> bool:
+        return self.path == "/batch"
+
+    @property
+    def suspends(self) -> bool:
+        return "suspend_on" in self.body
 
     @property
     def opens(self) -> bool:
-        return self.path in ("/open", "/watch")
+        return self.path in ("/copies/open", "/copies/watch")
 
     @property
     def closes(self) -> bool:
-        return self.path in ("/close", "/unwatch")
+        return self.path in ("/copies/close", "/copies/unwatch")
+
+
+def _create_request(copy: _LiveCopy) -> _CopyRequest:
+    """Stores the initial value of a stored copy, unless the key exists."""
+    edits = copy.state.edits
+    write: dict[str, JSON] = {"state_key": copy.key, "if_revision": 0}
+    if edits.kind == "document":
+        write |= {"merge": edits.confirmed, "keep": False}
+    else:
+        write |= {"value": edits.confirmed, "crdt_type": edits.kind}
+    body = {"agent_id": copy.agent, "writes": [write]}
+    # With this key, the copy learns that it has created the value even if it was killed before the response.
+    return _CopyRequest("/batch", body, "keys", [copy], idempotency_key=f"create-{copy.id}")
+
+
+# _copy_roster.py: The copies that share one stream, and the requests that are due for them. It has no I/O and no clock.
+
+_MAX_COPIES_PER_REQUEST = 1000
 
 
 class _CopyRoster:
@@ -7055,10 +8604,16 @@ class _CopyRoster:
         self.copies: dict[str, _LiveCopy] = {}
         # The ID of the stream, once it is ready.
         self.stream: str | None = None
+        # Why the latest attempt to get a stream has failed.
+        self._outage: Exception | None = None
         # Dicts without values are ordered sets.
         self._to_open: dict[_LiveCopy, None] = {}
         self._to_close: dict[_LiveCopy, None] = {}
         self._turns: dict[_LiveCopy, None] = {}
+        # The IDs that stored copies have left on this stream. Closing one would refuse the edits of a backup.
+        self._to_suspend: dict[str, _LiveCopy] = {}
+        # The IDs that the hub has not suspended. With hubs up to 0.6.0, only a new stream gets rid of them.
+        self._stray_ids: set[str] = set()
         # The time at which each copy that pauses within a run gets its turn.
         self._paused: dict[_LiveCopy, float] = {}
         # The IDs of the copies that confirm each sync request.
@@ -7070,11 +8625,11 @@ class _CopyRoster:
 
     @property
     def is_empty(self) -> bool:
-        return not (self.copies or self._to_close)
+        return not (self.copies or self._to_close or self._to_suspend)
 
     @property
     def has_request(self) -> bool:
-        return bool(self._turns or self._to_confirm or self._to_open or self._to_close)
+        return bool(self._turns or self._to_confirm or self._to_open or self._to_close or self._to_suspend)
 
     @property
     def next_turn_at(self) -> float:
@@ -7085,29 +8640,48 @@ class _CopyRoster:
         return all(copy.state.is_open for copy in reversed(self.copies.values()))
 
     def add(self, copy: _LiveCopy) -> None:
+        if copy.id in self.copies:
+            detail = f"another copy of {copy.key} is sending the same stored edits; open this store after it is done"
+            copy.end(StoreError("store_locked", detail))
+            self.release([copy])
+            return
         self.copies[copy.id] = copy
         if self.stream is not None:
             self._to_open[copy] = None
+        elif copy.store is not None:
+            # Otherwise each copy that an offline program opens would wait out the backoff.
+            copy.connection_error = self._outage
 
     def remove(self, copy: _LiveCopy, error: Exception | None = None) -> None:
-        if self.copies.pop(copy.id, None) is None:
+        if self.copies.get(copy.id) is not copy:
             return
+        del self.copies[copy.id]
         self._to_open.pop(copy, None)
         self._turns.pop(copy, None)
         self._paused.pop(copy, None)
         self._deadlines.pop(copy, None)
         self._suspects.discard(copy)
-        self._to_close[copy] = None
         copy.end(error)
-        if copy.is_read_only and self.stream is None:
+        if self.stream is None and (copy.is_read_only or copy.store is not None):
             self.release([copy])
+        elif copy.store is None or copy.is_read_only:
+            self._to_close[copy] = None
+        else:
+            self._to_suspend[copy.id] = copy
 
     def release(self, copies: Iterable[_LiveCopy] | None = None) -> None:
         """Stops telling the hub that these copies, or all removed copies, have closed."""
+        if copies is None:
+            self._end_suspensions(list(self._to_suspend))
         for copy in list(self._to_close if copies is None else copies):
             self._to_close.pop(copy, None)
             copy.is_released = True
             copy.notify()
+
+    def _end_suspensions(self, ids: list[str]) -> None:
+        for id in ids:
+            if (copy := self._to_suspend.pop(id, None)) and copy.has_ended and copy.id == id:
+                self.release([copy])
 
     def schedule(self, copy: _LiveCopy) -> None:
         """Queues the requests that a change of the copy has made due."""
@@ -7117,22 +8691,34 @@ class _CopyRoster:
         for request_id in copy.state.take_confirmations():
             self._to_confirm.setdefault(request_id, {})[copy.id] = None
 
+    def _continue(self, copy: _LiveCopy) -> None:
+        """Schedules a copy that may have new outcomes, and opens its next ID if one is finished."""
+        self.schedule(copy)
+        id = copy.id
+        if not copy.has_ended and copy.state.leave_finished_id():
+            del self.copies[id]
+            if self.stream is not None:
+                self._to_suspend[id] = copy
+            self.add(copy)
+
     # The stream
 
     def connect(self, stream: str) -> None:
         self.stream = stream
+        self._outage = None
         self._to_open = dict.fromkeys(self.copies.values())
 
     def disconnect(self) -> None:
         self.stream = None
-        for due in (self._to_open, self._turns, self._paused, self._to_confirm, self._deadlines):
+        for due in (self._to_open, self._turns, self._paused, self._to_confirm, self._deadlines, self._stray_ids):
             due.clear()
         # A read-only copy ends with its stream.
         self.release([copy for copy in self._to_close if copy.is_read_only])
+        self._end_suspensions(list(self._to_suspend))
         for copy in self.copies.values():
-            copy.state.disconnect()
+            copy.disconnect()
 
-    def receive_event(self, name: str, event: dict[str, JSON]) -> None:
+    def receive_event(self, name: str, event: dict[str, JSON], now: float) -> None:
         """Raises _MustReconnect if a patch does not fit."""
         for copy_id in event["copies"]:
             if (copy := self.copies.get(copy_id)) is None:
@@ -7141,14 +8727,17 @@ class _CopyRoster:
                 copy.state.receive_sync(event["request_id"])
             else:
                 try:
-                    copy.receive_update(event)
+                    copy.receive_update(event, now)
                 except HubError as error:
                     self.remove(copy, error)
                 if event.get("opened"):
                     self._deadlines.pop(copy, None)
-            self.schedule(copy)
+            self._continue(copy)
 
     def check_openings(self, now: float) -> None:
+        # Reconnecting earlier would end the flush of a stored copy that is closing.
+        if self._stray_ids and not any(copy.state.edits.pending for copy in self.copies.values()):
+            raise _MustReconnect("the hub has not suspended a stored copy, and full syncs would wait for it")
         for copy, deadline in itertools.islice(self._deadlines.items(), 1):
             if now > deadline:
                 raise _MustReconnect(f"the stream did not open the copy of {copy.key} in time")
@@ -7156,10 +8745,13 @@ class _CopyRoster:
     # Requests
 
     def next_request(self, now: float) -> _CopyRequest | None:
-        if self._to_open:
-            return self._open_request()
         if self._to_confirm:
             return self._confirm_request()
+        # A store that is opened again may bring back an ID that is still to be suspended.
+        if self._to_suspend:
+            return self._suspend_request()
+        if self._to_open:
+            return self._open_request()
         if self._to_close:
             return self._close_request()
         for copy in [copy for copy, end in self._paused.items() if end <= now]:
@@ -7173,24 +8765,31 @@ class _CopyRoster:
                 self._paused[copy] = copy.state.pause_end
             elif edits := copy.state.next_request(now):
                 body = {"agent_id": copy.agent} | edits.body
-                return _CopyRequest(f"/{copy.id}/edits", body, "accepted", [copy], edits)
+                return _CopyRequest(f"/copies/{copy.id}/edits", body, "accepted", [copy], edits)
         return None
 
     def _open_request(self) -> _CopyRequest:
         first = next(iter(self._to_open))
         copies = [first] if first in self._suspects else _of_first_agent(self._to_open)
+        if uncreated := next((copy for copy in copies if copy.must_create_key), None):
+            return _create_request(uncreated)
         entries = [{"copy_id": copy.id, "state_key": copy.key} | copy.state.open_entry() for copy in copies]
         if first.is_read_only:
-            return _CopyRequest("/watch", {"stream": self.stream, "copies": entries}, "watching", copies)
+            return _CopyRequest("/copies/watch", {"stream": self.stream, "copies": entries}, "watching", copies)
         body = {"agent_id": first.agent, "stream": self.stream, "copies": entries}
-        return _CopyRequest("/open", body, "opened", copies)
+        return _CopyRequest("/copies/open", body, "opened", copies)
 
     def _close_request(self) -> _CopyRequest:
         copies = _of_first_agent(self._to_close)
         ids = [copy.id for copy in copies]
         if copies[0].is_read_only:
-            return _CopyRequest("/unwatch", {"stream": self.stream, "copies": ids}, "watching", copies)
-        return _CopyRequest("/close", {"agent_id": copies[0].agent, "copies": ids}, "closed", copies)
+            return _CopyRequest("/copies/unwatch", {"stream": self.stream, "copies": ids}, "watching", copies)
+        return _CopyRequest("/copies/close", {"agent_id": copies[0].agent, "copies": ids}, "closed", copies)
+
+    def _suspend_request(self) -> _CopyRequest:
+        agent = next(iter(self._to_suspend.values())).agent
+        ids = [id for id, copy in self._to_suspend.items() if copy.agent == agent][:_MAX_COPIES_PER_REQUEST]
+        return _CopyRequest("/copies/close", {"agent_id": agent, "copies": ids, "suspend_on": self.stream}, "closed")
 
     def _confirm_request(self) -> _CopyRequest:
         request_id, due = next(iter(self._to_confirm.items()))
@@ -7199,10 +8798,11 @@ class _CopyRoster:
             del due[copy_id]
         if not due:
             del self._to_confirm[request_id]
-        return _CopyRequest("/confirm", {"request_id": request_id, "stream": self.stream, "copies": ids}, "confirmed")
+        body = {"request_id": request_id, "stream": self.stream, "copies": ids}
+        return _CopyRequest("/copies/confirm", body, "confirmed")
 
     def receive_response(self, request: _CopyRequest, response: dict[str, JSON], open_deadline: float) -> bool:
-        """Returns whether the next request can follow without a backoff."""
+        """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
         if request.edits is not None:
             copy = request.copies[0]
             copy.state.receive_response(request.edits, response)
@@ -7210,44 +8810,73 @@ class _CopyRoster:
             self.schedule(copy)
             edits = request.body["edits"]
             return not edits or bool(response["accepted"] >= edits[0]["n"])
-        if request.closes:
+        if request.creates:
+            request.copies[0].note_creation(response["cursor"])
+        elif request.suspends:
+            self._end_suspensions(request.body["copies"])
+        elif request.closes:
             self.release(request.copies)
         elif request.opens and request.body["stream"] == self.stream:
-            for copy in request.copies:
+            if any(copy.id in self._stray_ids for copy in request.copies):
+                raise _MustReconnect("the stream still has an earlier opening of a stored copy")
+            for copy, entry in zip(request.copies, request.body["copies"], strict=True):
+                # The stream may have been faster, and have finished that ID.
+                if copy.id != entry["copy_id"]:
+                    continue
                 self._to_open.pop(copy, None)
                 self._suspects.discard(copy)
                 if not (copy.state.is_open or copy.has_ended):
                     self._deadlines[copy] = open_deadline
         return True
 
-    def receive_error(self, request: _CopyRequest, error: HubError | Unreachable) -> bool:
+    def receive_error(self, request: _CopyRequest, error: HubError | Unreachable, now: float) -> bool:
         """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
         if request.edits is not None:
-            return self._receive_edits_error(request.copies[0], request.edits, error)
+            return self._receive_edits_error(request.copies[0], request.edits, error, now)
         is_transient = _is_transient(error)
-        if request.closes and not (is_transient and self.copies):
+        if request.suspends and not (is_transient and self.copies):
+            self._end_suspensions(request.body["copies"])
+            if request.body["suspend_on"] == self.stream:
+                self._stray_ids.update(request.body["copies"])
+        elif request.closes and not (is_transient and self.copies):
             self.release(request.copies)
-        elif request.opens and is_transient:
+        elif (request.opens or request.creates) and is_transient:
             self.report_outage(error)
+        elif request.creates and isinstance(error, HubError):
+            self._receive_creation_error(request.copies[0], error)
         elif request.opens and len(request.copies) > 1:
             self._suspects.update(copy for copy in request.copies if not copy.has_ended)
         elif request.opens:
             self.remove(request.copies[0], error)
         return not is_transient
 
-    def _receive_edits_error(self, copy: _LiveCopy, edits: _EditRequest, error: HubError | Unreachable) -> bool:
+    def _receive_edits_error(
+        self, copy: _LiveCopy, edits: _EditRequest, error: HubError | Unreachable, now: float
+    ) -> bool:
         if copy.has_ended:
             return True
         try:
-            can_continue = copy.receive_error(edits, error)
+            can_continue = copy.receive_error(edits, error, now)
         except HubError:
             self.remove(copy, error)
             return True
-        self.schedule(copy)
+        self._continue(copy)
         return can_continue
+
+    def _receive_creation_error(self, copy: _LiveCopy, error: HubError) -> None:
+        # An agent may be allowed to read a key that it must not write.
+        if error.code != "condition_failed" and error.status != 403:
+            if error.status == 401 or not copy.state.edits.pending:
+                self.remove(copy, error)
+                return
+            # Otherwise the store's edits would never get an outcome.
+            _log.warning("the hub rejected the initial value of %s: %s", copy.key, error)
+        copy.note_creation(None)
 
     def report_outage(self, error: Exception) -> None:
         """Tells the copies that have never been opened, because their callers wait only for a limited time."""
+        if self.stream is None:
+            self._outage = error
         for copy in self.copies.values():
             if copy.is_new:
                 copy.connection_error = error
@@ -7302,6 +8931,33 @@ class _Consistency:
                 self.positions[swarm[1]] = (epoch, revision)
 
 
+# _sync/credentials.py: Waits for the token of a request.
+
+def _credential_from(source: _TokenSource, timeout: float, waits: _Waits | None = None) -> _Credential:
+    """Raises _AttemptFailed if the token function raises or takes longer than `timeout`, or if `waits` ends."""
+    if (current := source.current) is not None or source.function is None:
+        return current or _Credential(None)
+    now = time.monotonic()
+    call = source.request(_Runtime.for_thread(source.function, timeout), now, timeout)
+    deadline = min(call.deadline, now + timeout)
+    inbox = _Inbox()
+    call.watchers.add(inbox.wake)
+    try:
+        with waits.on_end(inbox.wake) if waits else contextlib.nullcontext():
+            while call.outcome is None and now < deadline and not (waits and waits.is_ended):
+                inbox.wait(min(deadline - now, 60.0))
+                now = time.monotonic()
+    finally:
+        call.watchers.discard(inbox.wake)
+    outcome = call.outcome
+    if isinstance(outcome, _Credential):
+        return outcome
+    problem = f"did not return within {timeout:g} s" if outcome is None else f"failed with {outcome!r}"
+    error = _TokenUnavailable(f"the token function {problem}")
+    error.__cause__ = outcome
+    raise _AttemptFailed(error, had_no_effect=True)
+
+
 # _sync/client.py: Sends requests with retries and failover.
 
 _PAGE_SIZE = 1000
@@ -7313,7 +8969,7 @@ class _Client:
     """The configuration of a client, and the request methods on which its API is built."""
 
     def __init__(
-        self, url: str | None = None, *, token: str | None = None, timeout: float = 30.0,
+        self, url: str | None = None, *, token: str | _TokenFunction | None = None, timeout: float = 30.0,
         patience: float = 30.0, consistency: _ConsistencyLevel = "session",
     ) -> None:
         self._consistency = _Consistency(consistency)
@@ -7321,7 +8977,7 @@ class _Client:
         # The hub that gets the next request.
         self._endpoint = self._endpoints[0]
         self._folder: _FolderHub | None = None
-        self._token = _clean_token(token)
+        self._tokens = _TokenSource(token)
         # Seconds that a hub may be silent, in addition to a request's `wait_ms`.
         self.timeout = timeout
         # Seconds for which a request is retried, counted from its first failure.
@@ -7436,6 +9092,8 @@ class _Client:
             return False
         error = failure.error
         if not isinstance(error, HubError) or error.code in ("misdirected", "not_the_hub"):
+            if credential := self._tokens.current:
+                folder.token = credential.token
             self._runtime.run_blocking(functools.partial(folder.refresh, failed, time.monotonic()))
         self._endpoint = folder.endpoint
         return True
@@ -7454,7 +9112,12 @@ class _Client:
     ) -> dict[str, JSON]:
         """Sends a request once. Raises HubError if the hub rejects it, and _AttemptFailed for any other failure."""
         try:
-            response = self._exchange(method, path, data, headers, endpoint, timeout, waits, reuse)
+            for is_repeated in (False, True):
+                credential = _credential_from(self._tokens, min(timeout, self.timeout), waits)
+                response = self._exchange(
+                    method, path, data, headers | credential.headers, endpoint, timeout, waits, reuse)
+                if response.head.status != 401 or is_repeated or not self._tokens.discard(credential):
+                    break
         except _TRANSPORT_ERRORS as error:
             raise _AttemptFailed(error) from error
         return response.result(method, endpoint.url, path, has)
@@ -7475,10 +9138,17 @@ class _Client:
         waits: _Waits | None = None,
     ) -> _Download:
         """Sends a request once, and returns a response of `content_type` that the caller must read and close."""
+        waits = waits or self._runtime.waits
+        headers = headers | self._common_headers(endpoint, method, path)
         try:
-            download = self._runtime.transport.open(
-                endpoint, method, path, headers | self._common_headers(endpoint, method, path), timeout=timeout,
-                connect_timeout=self._connect_timeout(timeout), waits=waits or self._runtime.waits)
+            for is_repeated in (False, True):
+                credential = _credential_from(self._tokens, self.timeout, waits)
+                download = self._runtime.transport.open(
+                    endpoint, method, path, headers | credential.headers, timeout=timeout,
+                    connect_timeout=self._connect_timeout(timeout), waits=waits)
+                if download.head.status != 401 or is_repeated or not self._tokens.discard(credential):
+                    break
+                download.close()
             head = download.head
             self._record(path, head)
             if head.status == 200 and head.content_type == content_type and head.is_decodable:
@@ -7500,8 +9170,6 @@ class _Client:
         headers = _IDENTITY_HEADERS | self._consistency.headers(method, path)
         if endpoint.hub_id:
             headers["Moai-Hub"] = endpoint.hub_id
-        if self._token:
-            headers["Authorization"] = f"Bearer {self._token}"
         return headers
 
     def _record(self, path: str, head: _Head) -> None:
@@ -7566,7 +9234,7 @@ class _StreamingClient(_Client):
                         # Many events may be buffered, and the caller may be slow to process them.
                         waits.check()
                         if name == "end":
-                            if _is_last_event(data, endpoint.url + route):
+                            if _is_last_event(data, endpoint.url + route, can_renew=bool(self._tokens.function)):
                                 return
                             break
                         backoff = _Backoff(self.patience)
@@ -7665,11 +9333,12 @@ class _BodyReader:
         self._download.close()
 
 
-def _is_last_event(end: dict[str, Any], url: str) -> bool:
+def _is_last_event(end: dict[str, Any], url: str, *, can_renew: bool) -> bool:
     """Whether an `end` event means that the client must not reconnect."""
     # A revoked session may have been replaced by a newer one, which a reconnect would replace in turn. Other streams
     # reconnect, so that the hub reports what is wrong with the token.
-    if end.get("reason") == "revoked" and re.search(r"/agents/[^/]+/events$", url):
+    is_final = end.get("replaced") or not can_renew
+    if end.get("reason") == "revoked" and is_final and re.search(r"/agents/[^/]+/events$", url):
         cause = "" if end.get("replaced") else "its token was revoked or has expired, or "
         _log.warning("%s has ended: %sanother session replaced it", url, cause)
         return True
@@ -7706,7 +9375,8 @@ class _CopyLink:
     def __init__(self, client: _StreamingClient, swarm: str, lock: threading.RLock) -> None:
         self._client = client
         self._swarm = swarm
-        self._path = f"/v1/swarms/{_quote(swarm)}/copies"
+        self._swarm_path = f"/v1/swarms/{_quote(swarm)}"
+        self._path = f"{self._swarm_path}/copies"
         self._lock = lock
         self._roster = _CopyRoster()
         # Independent of `end_waits`, after which a program must still be able to deliver its edits.
@@ -7855,26 +9525,27 @@ class _CopyLink:
         elif name in ("update", "sync") and not self._stream_waits.is_ended:
             if self._client._consistency.positions:
                 self._client._consistency.record(self._path, event.get("cursor"))
-            self._roster.receive_event(name, event)
+            self._roster.receive_event(name, event, time.monotonic())
             if self._stream_backoff.has_started and self._roster.is_all_open:
                 self._stream_backoff = _Backoff(0)
 
     def _check_end(self, reason: str | None) -> None:
         if reason == "deleted":
             raise HubError(404, {"code": "unknown_swarm", "detail": f"the swarm {self._swarm} was deleted"})
-        if reason == "revoked":
+        if reason == "revoked" and self._client._tokens.function is None:
             detail = "the client's token was revoked or has expired; open the copy with a valid token"
             raise HubError(401, {"code": "unauthorized", "detail": detail})
 
     def _report_failure(self, error: Exception, summary: str, *, is_permanent: bool) -> None:
-        """A copy that has been open waits for its hub without a limit. A new copy may give up."""
+        """A copy that has been open or has a store waits for its hub without a limit. A new copy may give up."""
         self._failures += 1
         if self._failures == 1:
             _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, summary)
         with self._lock:
             if is_permanent:
-                for copy in [copy for copy in self._roster.copies.values() if copy.is_new]:
+                for copy in [copy for copy in self._roster.copies.values() if copy.is_new and copy.store is None]:
                     self._roster.remove(copy, error)
+                self._roster.report_outage(error)
                 self.stop_if_unused()
             elif self._failures >= len(self._client._endpoints) + (self._client._folder is not None):
                 # Every hub has been tried, and a folder's hub has had the chance to start again.
@@ -7905,30 +9576,32 @@ class _CopyLink:
                 self.stop_if_unused()
         if request is None:
             self._inbox.wait(delay)
-        elif self._send(request, waits):
+            return
+        try:
+            can_continue = self._send(request, waits)
+        except _MustReconnect as reason:
+            _log.info("%s; reconnecting", reason)
+            self._stream_waits.end()
+            can_continue = False
+        if can_continue:
             self._request_backoff = _Backoff(0)
         else:
             self._retry_at = time.monotonic() + (self._request_backoff.next_delay(is_endless=True) or 0.0)
 
     def _send(self, request: _CopyRequest, waits: _Waits) -> bool:
-        """Returns whether the next request can follow without a backoff."""
+        """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
         if self._has_suspect_connections:
             self._has_suspect_connections = False
             self._client._runtime.transport.discard_idle()
         try:
             response = self._client._call(
-                "POST", self._path + request.path, request.body, has=request.has, patience=0, is_idempotent=True,
-                waits=waits, is_interruptible=True)
+                "POST", self._swarm_path + request.path, request.body, key=request.idempotency_key, has=request.has,
+                patience=0, is_idempotent=True, waits=waits, is_interruptible=True)
         except (HubError, Unreachable) as error:
             if _is_transient(error) and not (self._request_backoff.has_started or self._failures or self.has_stopped):
                 _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, error)
             with self._lock:
-                try:
-                    return self._roster.receive_error(request, error)
-                except _MustReconnect as reason:
-                    _log.info("%s; reconnecting", reason)
-                    self._stream_waits.end()
-                    return False
+                return self._roster.receive_error(request, error, time.monotonic())
         with self._lock:
             return self._roster.receive_response(request, response, time.monotonic() + self._client.timeout)
 
@@ -7943,7 +9616,7 @@ class _CopyRegistry:
         self._client = client
         self._runtime = client._runtime
         # The loop of each copy.
-        self._copies: dict[SynchronizedCopy[Any], object] = {}
+        self._copies: dict[_CopyLifecycle, object] = {}
         self._links: dict[tuple[object, str], _CopyLink] = {}
         self._dispatchers: dict[object, _Dispatcher] = {}
         self._cancel_exit_handler: Callable[[], object] | None = None
@@ -7952,7 +9625,7 @@ class _CopyRegistry:
     def of(client: _StreamingClient) -> _CopyRegistry:
         return client._runtime.attachment(_CopyRegistry, functools.partial(_CopyRegistry, client))
 
-    def add(self, copy: SynchronizedCopy[Any], swarm: str) -> tuple[_CopyLink, _Dispatcher]:
+    def add(self, copy: _CopyLifecycle, swarm: str) -> tuple[_CopyLink, _Dispatcher]:
         # Unlike atexit, this also runs when a multiprocessing child ends. The import is slow.
         from multiprocessing.util import Finalize
 
@@ -7973,7 +9646,7 @@ class _CopyRegistry:
                 self._dispatchers[loop] = _Dispatcher(self._runtime, self.lock)
             return link, self._dispatchers[loop]
 
-    def forget(self, copy: SynchronizedCopy[Any]) -> None:
+    def forget(self, copy: _CopyLifecycle) -> None:
         with self.lock:
             loop = self._copies.pop(copy, None)
             self._links = {key: link for key, link in self._links.items() if not link.has_stopped}
@@ -7997,26 +9670,33 @@ class _CopyRegistry:
             copy._abandon()
 
 
-def _close_copies(copies: Sequence[SynchronizedCopy[Any]]) -> None:
+def _close_copies(copies: Sequence[_CopyLifecycle]) -> None:
     """Closes copies, and raises the first error. It waits only once for a hub that is down."""
     errors: list[Exception] = []
     is_slow = False
+    is_down = False
     try:
         for copy in copies:
-            is_down = any(isinstance(error, Unreachable) for error in errors)
             # If the hub has all edits of a copy, an outage is neither worth a long wait nor an error.
             has_edits = copy._stop_editing()
             patience = copy._patience if has_edits else min(copy._patience, 0 if is_slow else _EXIT_TIMEOUT)
             try:
-                copy._synchronize(0 if is_down else patience)
+                copy._synchronize(0 if is_down else patience, may_stay_offline=copy._store is not None)
             except Exception as error:  # noqa: BLE001, because it is raised below
                 is_slow = is_slow or isinstance(error, Unreachable)
                 if copy._edits.pending and not copy._has_stopped:
-                    errors.append(error)
+                    is_down = is_down or isinstance(error, Unreachable)
+                    if copy._store is None:
+                        errors.append(error)
             if rejection := copy._take_rejection():
                 errors.append(rejection)
         for copy in copies:
             copy._stop()
+        for copy in copies:
+            try:
+                copy._close_store()
+            except StoreError as error:
+                errors.insert(0, error)
         # The wait is short, because the hub also lets a copy expire.
         for copy in copies:
             if not copy._wait_for_release(_EXIT_TIMEOUT if is_slow else 5 * _EXIT_TIMEOUT):
@@ -9879,21 +11559,283 @@ def _similar_items(news: dict[int, _Part], olds: dict[int, _Part]) -> dict[int, 
         if 2 * len(new_traits[first] & old_traits[second]) >= len(old_traits[second])}
 
 
+# _sync/copy_lifecycle.py: Opens and closes a synchronized copy, and waits for its hub and its store.
+
+# The seconds for which the opening of a stored copy waits for the hub's current value.
+_STORED_OPEN_TIMEOUT = 2.0
+# The seconds after which a disk counts as hung.
+_DISK_TIMEOUT = 60.0
+
+
+class _CopyLifecycle:
+    def __init__(
+        self, client: _StreamingClient, swarm: str, live: _LiveCopy, folder: str | os.PathLike[str] | None
+    ) -> None:
+        self.key = live.key
+        self._client = client
+        self._swarm = swarm
+        self._process = os.getpid()
+        self._live = live
+        self._edits = live.state.edits
+        self._is_closing = False
+        self._has_stopped = False
+        self._registry = _CopyRegistry.of(client)
+        self._lock = self._registry.lock
+        if folder is not None:
+            agent = None if live.is_read_only else live.agent
+            file = _StoreFile(folder, {"swarm": swarm, "agent": agent, "key": live.key, "kind": self._edits.kind})
+            live.store = _CopyStore(file, _StoreRecorder(live.state, live.own_id), self._lock)
+        self._store = live.store
+
+    def _reading(self) -> contextlib.AbstractContextManager[object]:
+        """A forked process has no background loops, and its copy of the lock may be held forever."""
+        return self._lock if os.getpid() == self._process else contextlib.nullcontext()
+
+    # Opening and closing
+
+    @property
+    def _patience(self) -> float:
+        # A client that does not retry still needs time for one attempt.
+        return self._client.patience or self._client.timeout
+
+    def _open(self, initial: JSON) -> None:
+        """`initial` is the frozen value with which a new store starts, or _ABSENT."""
+        if self._store is not None:
+            self._load(self._store, initial)
+        with self._lock:
+            self._link, self._dispatcher = self._registry.add(self, self._swarm)
+        try:
+            self._wait_for_first_attempt()
+        except BaseException as error:
+            self._stop()
+            try:
+                if isinstance(error, Exception):
+                    self._wait_for_release(_EXIT_TIMEOUT)
+            finally:
+                self._abandon()
+            raise
+
+    def _wait_for_first_attempt(self) -> None:
+        live = self._live
+
+        def has_outcome() -> bool:
+            return live.has_ended or not live.is_new
+
+        def has_tried() -> bool:
+            return has_outcome() or live.connection_error is not None
+
+        if self._store is not None:
+            self._wait_until(has_tried, _STORED_OPEN_TIMEOUT)
+            # A program must be able to read the edits that the hub will never take.
+            if self._edits.pending or self._store.recorder.refused:
+                return
+        else:
+            self._wait_until(has_outcome, self._client.patience)
+            # An attempt that times out is followed by a probe, which finds the cause.
+            attempt = self._client.timeout + 2 * _PROBE_TIMEOUT
+            self._wait_until(has_tried, attempt)
+            if not has_outcome():
+                raise live.connection_error or self._stall_error(self._client.patience + attempt)
+        self._check_open()
+
+    def _stop_editing(self) -> bool:
+        """Returns whether edits are pending."""
+        with self._lock:
+            self._is_closing = True
+            return bool(self._edits.pending)
+
+    def _stop(self) -> None:
+        with self._lock:
+            if self._has_stopped:
+                return
+            self._is_closing = True
+            self._has_stopped = True
+            self._link.remove(self._live)
+        if self._store is None and (count := len(self._edits.pending)):
+            _log.error("the copy of %s has closed with %d edits that may not have reached the hub", self.key, count)
+
+    def _wait_for_release(self, timeout: float) -> bool:
+        return self._wait_until(lambda: self._live.is_released, timeout)
+
+    def _abandon(self) -> None:
+        """Stops the copy without waiting for the hub."""
+        self._stop()
+        self._link.stop_if_unused()
+        self._registry.forget(self)
+        if self._store is not None:
+            self._store.close(5 * _EXIT_TIMEOUT)
+
+    def _check_process(self) -> None:
+        if os.getpid() != self._process:
+            raise RuntimeError(f"the copy of {self.key} belongs to the parent process; open another one")
+
+    def _check_error(self) -> None:
+        self._check_process()
+        if self._live.error is not None:
+            raise self._live.error.with_traceback(None)
+
+    def _check_open(self) -> None:
+        self._check_error()
+        if self._is_closing:
+            raise RuntimeError(f"the copy of {self.key} is closed; open another one")
+
+    # The store
+
+    def _load(self, store: _CopyStore, initial: JSON) -> None:
+        def report() -> None:
+            if self._live.is_connected:
+                self._link.schedule(self._live)
+            self._live.notify()
+
+        store.start(initial, report)
+        try:
+            self._wait_for_store(store, lambda: store.is_loaded, lambda: False)
+        except BaseException:
+            store.close(_EXIT_TIMEOUT)
+            raise
+
+    def _save(self) -> None:
+        if (store := self._store) is not None:
+            changes = store.save_now()
+            self._wait_for_store(store, lambda: store.saved >= changes, lambda: store.attempted >= changes)
+
+    def _close_store(self) -> None:
+        if (store := self._store) is not None:
+            changes = store.save_now()
+            store.close(0)
+            self._wait_for_store(store, lambda: store.is_closed and store.saved >= changes, lambda: False)
+
+    def _wait_for_store(
+        self, store: _CopyStore, is_done: Callable[[], bool], has_tried: Callable[[], bool]
+    ) -> None:
+        self._wait_until(lambda: is_done() or has_tried() or store.is_closed, _DISK_TIMEOUT)
+        with self._lock:
+            if not is_done():
+                error = store.error or store.file.error("store_failed", "does not respond; check the folder's disk")
+                raise error.with_traceback(None)
+
+    @property
+    def _save_error(self) -> StoreError | None:
+        return None if self._store is None else self._store.error
+
+    # Waiting
+
+    @contextlib.contextmanager
+    def _waiting_author(self) -> Iterator[_Author]:
+        """Keeps the caller's rejections from other callers during the block."""
+        with self._lock:
+            author = self._live.rejections.author(_Caller.inherited())
+            author.waits += 1
+        try:
+            yield author
+        finally:
+            with self._lock:
+                author.waits -= 1
+
+    def _synchronize(self, patience: float, *, may_stay_offline: bool = False) -> None:
+        if self._live.is_read_only:
+            return
+        with self._lock:
+            flush = self._live.state.begin_flush()
+            decided = self._edits.decided
+            self._link.schedule(self._live)
+
+        def is_over() -> bool:
+            return flush.is_complete or (may_stay_offline and not self._live.is_connected)
+
+        def has_progress() -> bool:
+            has_failed = self._live.has_ended or self._save_error is not None
+            return is_over() or has_failed or min(self._edits.decided, flush.edit) > decided
+
+        try:
+            while not is_over():
+                if self._live.has_ended:
+                    self._check_open()
+                if self._save_error is not None:
+                    self._save()
+                if not self._wait_until(has_progress, patience):
+                    raise self._stall_error(patience)
+                decided = self._edits.decided
+        finally:
+            with self._lock:
+                self._live.state.end_flush(flush)
+
+    def _wait_for_edit(self, edit: _PendingEdit | None, timeout: float | None) -> None:
+        if edit is None:
+            return
+        self._check_process()
+        with self._waiting_author():
+            self._wait_for_decision(edit, timeout)
+        if edit.rejection is not None:
+            edit.rejection._was_awaited = True
+            raise edit.rejection.with_traceback(None)
+
+    def _wait_for_decision(self, edit: _PendingEdit, timeout: float | None) -> None:
+        with self._lock:
+            decided = self._edits.decided
+            self._live.state.hurry(edit.number)
+            self._link.schedule(self._live)
+
+        def has_progress() -> bool:
+            return edit.is_decided or self._live.has_ended or (timeout is None and self._edits.decided > decided)
+
+        while not edit.is_decided:
+            if self._live.has_ended:
+                self._check_open()
+            if not self._wait_until(has_progress, self._patience if timeout is None else timeout):
+                if timeout is None:
+                    raise self._stall_error(self._patience)
+                raise TimeoutError(f"the edit of {self.key} is still pending after {timeout:g} s; the copy keeps it")
+            decided = self._edits.decided
+
+    def _wait_until(self, condition: Callable[[], bool], timeout: float, waits: _Waits | None = None) -> bool:
+        """Returns False if the time is up or `waits` has ended."""
+        deadline = time.monotonic() + timeout
+        inbox = _Inbox()
+
+        def watch() -> None:
+            if condition():
+                inbox.wake()
+
+        with self._lock:
+            self._live.watchers.add(watch)
+        try:
+            with waits.on_end(inbox.wake) if waits else contextlib.nullcontext():
+                while not condition():
+                    remaining = deadline - time.monotonic()
+                    if remaining <= 0 or (waits and waits.is_ended):
+                        return False
+                    inbox.wait(min(remaining, 60.0))
+            return True
+        finally:
+            self._live.watchers.discard(watch)
+
+    def _stall_error(self, seconds: float) -> Unreachable | StoreError:
+        return self._save_error or Unreachable(
+            f"could not synchronize {self.key} within {seconds:g} s, and {len(self._edits.pending)} edits are "
+            f"undelivered; check that the hub at {self._client._endpoint.url} is running")
+
+    def _take_rejection(self) -> EditRejected | None:
+        with self._lock:
+            return self._live.take_rejection()
+
+
 # _sync/copies.py: A local copy of one key, which stays synchronized in the background.
 
 _DRAFT_TIMEOUT = 30
 
 
-class SynchronizedCopy(Generic[_Value]):
+class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
     """A local copy of one key, which follows its changes and takes part in full syncs. Get it from `State.copy`.
 
     Each edit counts exactly once, even across disconnects and hub restarts. Any thread can read and edit the copy.
-    After a permanent error, such as a deleted swarm, `value`, `edit` and `flush` raise that error.
+    After a permanent error, such as a deleted swarm, `edit` and `flush` raise that error. So does `value`, unless the
+    copy has unsent edits, a store or a token function.
     """
 
     def __init__(
         self, client: _StreamingClient, swarm: str, agent: str, key: str, type: _CopyKind | _ModelClass, *,
-        read_only: bool = False,
+        read_only: bool = False, store: str | os.PathLike[str] | None = None,
     ) -> None:
         self._model = _ModelType(key, type) if inspect.isclass(type) else None
         kind = "document" if self._model else cast(_CopyKind, type)
@@ -9905,19 +11847,10 @@ class SynchronizedCopy(Generic[_Value]):
             raise ValueError('a stale read could hide a copy\'s own edits; use a client with consistency="session"')
         # A request that cannot be encoded would stop the client's other copies.
         _encode_json([agent, key])
-        self.key = key
+        super().__init__(client, swarm, _LiveCopy(agent, key, kind, is_read_only=read_only), store)
         self.type: _CopyKind = kind
-        self._client = client
-        self._process = os.getpid()
-        self._live = _LiveCopy(agent, key, kind, is_read_only=read_only)
-        self._edits = self._live.state.edits
-        self._is_closing = False
-        self._has_stopped = False
         # Held for a whole `edit` block, so that each thread starts from the edits of the others.
         self._draft_lock = threading.RLock()
-        self._registry = _CopyRegistry.of(client)
-        self._lock = self._registry.lock
-        self._link, self._dispatcher = self._registry.add(self, swarm)
 
     def __enter__(self) -> SynchronizedCopy[_Value]:
         return self
@@ -9946,9 +11879,30 @@ class SynchronizedCopy(Generic[_Value]):
         A typed copy returns a new instance each time, and changing that instance has no effect. It raises
         `InvalidDocument` while the value does not fit the type.
         """
-        self._check_error()
-        value: _Value = self._model.read(self._edits.value) if self._model else self._edits.value
+        self._check_process()
+        if not (self._edits.pending or self._store or self._client._tokens.function):
+            self._check_error()
+        value: _Value = self._model.read(self._shown) if self._model else self._shown
         return value
+
+    @property
+    def _shown(self) -> JSON:
+        with self._reading():
+            return self._edits.value
+
+    @property
+    def status(self) -> CopyStatus:
+        """Whether the copy is connected, how many edits wait, and why it has stopped or cannot save."""
+        with self._reading():
+            return self._live.status()
+
+    @property
+    def unsent_edits(self) -> UnsentEdits | None:
+        """The edits that the hub has not decided. You can also read them after the copy has stopped or closed."""
+        edits = self._edits
+        with self._reading():
+            count = len(edits.pending)
+            return UnsentEdits(count, edits.value, edits.or_empty(edits.confirmed)) if count else None
 
     @property
     def is_read_only(self) -> bool:
@@ -9983,12 +11937,12 @@ class SynchronizedCopy(Generic[_Value]):
                 after = sealer.seal(edited)
                 quantities = sealer.quantities | draft._quantities()
                 changes = _QuantityChanges(before, after, quantities) if quantities else None
-                draft._outcome = self._record(opened, after, quantities=changes)
+                draft._outcome = self._record_draft(opened, after, changes)
                 # Released programs may reuse parts of the other kinds' drafts.
                 if self.type == "document":
                     sealer.close_containers()
             finally:
-                draft._close(self._edits.value)
+                draft._close(self._shown)
         finally:
             self._end_draft(opened)
 
@@ -9997,8 +11951,7 @@ class SynchronizedCopy(Generic[_Value]):
 
         Unlike `edit`, it tells the hub exactly where a repeated letter was typed. Use it for the keys of an editor.
         """
-        if self.type != "document":
-            raise TypeError(f"only a document has texts, but {self.key} is open as a {self.type}; use edit()")
+        self._check_has_texts()
         if not (type(text) is str and type(start) is int and type(end) is int):
             raise TypeError(f"replace_text needs two integers and a string, not {start!r}, {end!r} and {text!r}")
         opened = self._begin_draft()
@@ -10014,17 +11967,49 @@ class SynchronizedCopy(Generic[_Value]):
             after = _patched(opened.before, [step])
             if self._model:
                 self._model.read(after)
-            return self._record(opened, after, step)
+            with self._lock:
+                self._check_can_record()
+                return self._announce(self._live.state.texts.replace(opened, after, step, time.monotonic()))
         finally:
             self._end_draft(opened)
 
-    def _begin_draft(self) -> _OpenDraft:
+    def append_text(self, path: str, text: str, new_run: bool = False) -> EditOutcome:
+        """Appends to a document's string at a path such as "/messages/id=7/text". An absent or null field is created.
+
+        Appends within 10 s of each other stay in one piece, even if another agent appends meanwhile. With `new_run`,
+        the text goes to the very end instead. A typed copy does not convert or validate anything for this call, so
+        `path` has the stored names of the fields.
+
+        Raises:
+            ValueError: The item or parent is missing, the value is not a string, or the document would be too large.
+        """
+        self._check_has_texts()
+        if not (isinstance(path, str) and isinstance(text, str)):
+            raise TypeError(f"append_text needs two strings, not {path!r} and {text!r}")
+        self._take_draft_lock()
+        try:
+            with self._lock:
+                self._check_can_record()
+                # A subclass, such as an enum, must not become a part of the value.
+                plain = str.__str__(text)
+                return self._announce(self._live.state.texts.append(path, plain, time.monotonic(), is_new_run=new_run))
+        finally:
+            self._draft_lock.release()
+
+    def _check_has_texts(self) -> None:
+        if self.type != "document":
+            raise TypeError(f"only a document has texts, but {self.key} is open as a {self.type}; use edit()")
+
+    def _take_draft_lock(self) -> None:
         self._check_open()
         if self._live.is_read_only:
             raise RuntimeError(
                 f"the copy of {self.key} is read-only; to edit it, open it with member.state.copy(), without read_only")
         if not self._draft_lock.acquire(timeout=_DRAFT_TIMEOUT):
             raise TimeoutError(f"another thread has been editing {self.key} for {_DRAFT_TIMEOUT} s; keep edits short")
+
+    def _begin_draft(self) -> _OpenDraft:
+        self._take_draft_lock()
         try:
             with self._lock:
                 self._live.rejections.author(_Caller.current()).has_edited = True
@@ -10033,21 +12018,32 @@ class SynchronizedCopy(Generic[_Value]):
             self._draft_lock.release()
             raise
 
-    def _record(
-        self, opened: _OpenDraft, after: JSON, step: _Step | None = None, *, quantities: _QuantityChanges | None = None
-    ) -> EditOutcome:
+    def _record_draft(self, opened: _OpenDraft, after: JSON, quantities: _QuantityChanges | None) -> EditOutcome:
         self._check_process()
         with self._lock:
-            if edit := self._edits.make_edit(opened, after, time.monotonic(), step):
-                if self._is_closing or self._live.error is not None:
-                    self._check_open()
+            if edit := self._edits.make_edit(opened, after, time.monotonic()):
+                self._check_can_record()
                 if quantities and quantities.paths:
                     edit.has_numeric_strings = True
                     edit.rules = quantities.rules
                 self._edits.add(edit, opened, after)
-                rejections = self._live.rejections
-                rejections.expect(edit.number, rejections.author(_Caller.current()))
-                self._link.schedule(self._live)
+            return self._announce(edit)
+
+    def _check_can_record(self) -> None:
+        if self._is_closing or self._live.error is not None:
+            self._check_open()
+        if self._store is not None and len(self._store.recorder.refused) >= _MAX_REFUSED_EDITS:
+            raise RuntimeError(
+                f"the store of {self.key} has {_MAX_REFUSED_EDITS} refused edits; call discard_refused() first")
+
+    def _announce(self, edit: _PendingEdit | None) -> EditOutcome:
+        """Passes a recorded edit on to the store and the link. The caller locks."""
+        if edit is not None:
+            author = self._live.rejections.author(_Caller.current())
+            author.has_edited = True
+            self._live.rejections.expect(edit.number, author)
+            self._live.note_edit()
+            self._link.schedule(self._live)
         return EditOutcome(self, edit)
 
     def _end_draft(self, opened: _OpenDraft) -> None:
@@ -10070,9 +12066,11 @@ class SynchronizedCopy(Generic[_Value]):
         Raises:
             EditRejected: The hub has rejected an edit since your previous flush.
             Unreachable: There was no progress for the client's `patience`. The copy keeps its edits and retries.
+            StoreError: The copy cannot save its edits, and so does not send them.
         """
         self._check_open()
         with self._waiting_author() as author:
+            self._save()
             self._synchronize(self._patience)
             with self._lock:
                 rejection = self._live.rejections.take_for_flush(author)
@@ -10080,9 +12078,41 @@ class SynchronizedCopy(Generic[_Value]):
             raise rejection
 
     def close(self) -> None:
-        """Flushes and stops the copy. Raises if edits were rejected or could not be delivered."""
+        """Flushes and stops the copy. Raises if edits were rejected or could not be delivered.
+
+        A copy with a store flushes only while it is connected, and keeps undelivered edits for its next opening. It
+        raises `StoreError` if it cannot save them.
+        """
         if os.getpid() == self._process and not self._has_stopped:
             _close_copies([self])
+
+    # The store
+
+    def save(self) -> None:
+        """Waits until all earlier edits are on disk. It needs no hub.
+
+        Raises:
+            StoreError: The disk is full or has failed. The copy keeps its edits in memory and retries.
+        """
+        self._check_process()
+        if self._store is None:
+            raise RuntimeError(f"the copy of {self.key} has no store; open it with store=FOLDER, or call flush()")
+        self._save()
+
+    @property
+    def refused_edits(self) -> list[RefusedEdit]:
+        """The rejections that the store keeps, oldest first. It is empty without a store."""
+        with self._reading():
+            return list(self._store.recorder.refused.values()) if self._store else []
+
+    def discard_refused(self, id: int) -> None:
+        """Removes an item of `refused_edits` from the store. An unknown `id` has no effect."""
+        self._check_process()
+        with self._lock:
+            if self._has_stopped:
+                self._check_open()
+            if self._store is not None and self._store.recorder.refused.pop(id, None) is not None:
+                self._store.note_change()
 
     # Changes
 
@@ -10094,7 +12124,17 @@ class SynchronizedCopy(Generic[_Value]):
         function.
         """
         self._check_error()
-        return self._dispatcher.subscribe(self._live, _Executor.adapt(callback))
+        return self._dispatcher.subscribe(self._live, _ChangeQueue(), _Executor.adapt(callback))
+
+    def on_status(self, callback: Callable[[CopyStatus], object]) -> Callable[[], None]:
+        """Calls `callback` when `status` has changed, and returns a function that unsubscribes it.
+
+        It runs like the callbacks of `on_change`, but gets only the latest status if it falls behind.
+        """
+        self._check_process()
+        with self._lock:
+            queue = _StatusQueue(self._live.status)
+            return self._dispatcher.subscribe(self._live, queue, _Executor.adapt(callback))
 
     def changes(self) -> Generator[CopyChange, None, None]:
         """Yields each change after this call, until the copy closes. Raises the error that stops the copy.
@@ -10122,170 +12162,6 @@ class SynchronizedCopy(Generic[_Value]):
             else:
                 waits.check()
                 self._wait_until(lambda: bool(queue) or self._live.has_ended, 60.0, waits)
-
-    # Opening and closing
-
-    @property
-    def _patience(self) -> float:
-        # A client that does not retry still needs time for one attempt.
-        return self._client.patience or self._client.timeout
-
-    def _open(self) -> None:
-        live = self._live
-
-        def has_outcome() -> bool:
-            return live.has_ended or not live.is_new
-
-        try:
-            self._wait_until(has_outcome, self._client.patience)
-            # An attempt that times out is followed by a probe, which finds the cause.
-            attempt = self._client.timeout + 2 * _PROBE_TIMEOUT
-            self._wait_until(lambda: has_outcome() or live.connection_error is not None, attempt)
-            if not has_outcome():
-                raise live.connection_error or self._unreachable(self._client.patience + attempt)
-            self._check_open()
-        except BaseException as error:
-            self._stop()
-            try:
-                if isinstance(error, Exception):
-                    self._wait_for_release(_EXIT_TIMEOUT)
-            finally:
-                self._abandon()
-            raise
-
-    def _stop_editing(self) -> bool:
-        """Returns whether edits are pending."""
-        with self._lock:
-            self._is_closing = True
-            return bool(self._edits.pending)
-
-    def _stop(self) -> None:
-        with self._lock:
-            if self._has_stopped:
-                return
-            self._is_closing = True
-            self._has_stopped = True
-            self._link.remove(self._live)
-        if count := len(self._edits.pending):
-            _log.error("the copy of %s has closed with %d edits that may not have reached the hub", self.key, count)
-
-    def _wait_for_release(self, timeout: float) -> bool:
-        return self._wait_until(lambda: self._live.is_released, timeout)
-
-    def _abandon(self) -> None:
-        """Stops the copy without waiting for the hub."""
-        self._stop()
-        self._link.stop_if_unused()
-        self._registry.forget(self)
-
-    def _check_process(self) -> None:
-        if os.getpid() != self._process:
-            raise RuntimeError(f"the copy of {self.key} belongs to the parent process; open another one")
-
-    def _check_error(self) -> None:
-        self._check_process()
-        if self._live.error is not None:
-            raise self._live.error.with_traceback(None)
-
-    def _check_open(self) -> None:
-        self._check_error()
-        if self._is_closing:
-            raise RuntimeError(f"the copy of {self.key} is closed; open another one")
-
-    # Waiting
-
-    @contextlib.contextmanager
-    def _waiting_author(self) -> Iterator[_Author]:
-        """Keeps the caller's rejections from other callers during the block."""
-        with self._lock:
-            author = self._live.rejections.author(_Caller.inherited())
-            author.waits += 1
-        try:
-            yield author
-        finally:
-            with self._lock:
-                author.waits -= 1
-
-    def _synchronize(self, patience: float) -> None:
-        if self._live.is_read_only:
-            return
-        with self._lock:
-            flush = self._live.state.begin_flush()
-            decided = self._edits.decided
-            self._link.schedule(self._live)
-
-        def has_progress() -> bool:
-            return flush.is_complete or self._live.has_ended or min(self._edits.decided, flush.edit) > decided
-
-        try:
-            while not flush.is_complete:
-                if self._live.has_ended:
-                    self._check_open()
-                if not self._wait_until(has_progress, patience):
-                    raise self._unreachable(patience)
-                decided = self._edits.decided
-        finally:
-            with self._lock:
-                self._live.state.end_flush(flush)
-
-    def _wait_for_edit(self, edit: _PendingEdit | None, timeout: float | None) -> None:
-        if edit is None:
-            return
-        self._check_process()
-        with self._waiting_author():
-            self._wait_for_decision(edit, timeout)
-        if edit.rejection is not None:
-            edit.rejection._was_awaited = True
-            raise edit.rejection.with_traceback(None)
-
-    def _wait_for_decision(self, edit: _PendingEdit, timeout: float | None) -> None:
-        with self._lock:
-            decided = self._edits.decided
-            self._live.state.hurry(edit.number)
-            self._link.schedule(self._live)
-
-        def has_progress() -> bool:
-            return edit.is_decided or self._live.has_ended or (timeout is None and self._edits.decided > decided)
-
-        while not edit.is_decided:
-            if self._live.has_ended:
-                self._check_open()
-            if not self._wait_until(has_progress, self._patience if timeout is None else timeout):
-                if timeout is None:
-                    raise self._unreachable(self._patience)
-                raise TimeoutError(f"the edit of {self.key} is still pending after {timeout:g} s; the copy keeps it")
-            decided = self._edits.decided
-
-    def _wait_until(self, condition: Callable[[], bool], timeout: float, waits: _Waits | None = None) -> bool:
-        """Returns False if the time is up or `waits` has ended."""
-        deadline = time.monotonic() + timeout
-        inbox = _Inbox()
-
-        def watch() -> None:
-            if condition():
-                inbox.wake()
-
-        with self._lock:
-            self._live.watchers.add(watch)
-        try:
-            with waits.on_end(inbox.wake) if waits else contextlib.nullcontext():
-                while not condition():
-                    remaining = deadline - time.monotonic()
-                    if remaining <= 0 or (waits and waits.is_ended):
-                        return False
-                    inbox.wait(min(remaining, 60.0))
-            return True
-        finally:
-            self._live.watchers.discard(watch)
-
-    def _unreachable(self, seconds: float) -> Unreachable:
-        return Unreachable(
-            f"could not synchronize {self.key} within {seconds:g} s, and {len(self._edits.pending)} edits are "
-            f"undelivered; check that the hub at {self._client._endpoint.url} is running")
-
-    def _take_rejection(self) -> EditRejected | None:
-        with self._lock:
-            return self._live.take_rejection()
 
 
 # _sync/documents.py: Writes maps and registers as documents, and settles their conflicts.
@@ -11223,32 +13099,37 @@ class StateReader(_ConflictReader):
 
     @overload
     def copy(
-        self, key: str, type: Literal["counter"], *, initial: int = ..., read_only: bool = ...
+        self, key: str, type: Literal["counter"], *, initial: int = ..., read_only: bool = ...,
+        store: str | os.PathLike[str] | None = ...,
     ) -> SynchronizedCopy[int]: ...
 
     @overload
     def copy(
-        self, key: str, type: Literal["set"], *, initial: Collection[JSON] = ..., read_only: bool = ...
+        self, key: str, type: Literal["set"], *, initial: Collection[JSON] = ..., read_only: bool = ...,
+        store: str | os.PathLike[str] | None = ...,
     ) -> SynchronizedCopy[list[JSON]]: ...
 
     @overload
     def copy(
-        self, key: str, type: Literal["map"], *, initial: dict[str, JSON] = ..., read_only: bool = ...
+        self, key: str, type: Literal["map"], *, initial: dict[str, JSON] = ..., read_only: bool = ...,
+        store: str | os.PathLike[str] | None = ...,
     ) -> SynchronizedCopy[dict[str, JSON]]: ...
 
     @overload
     def copy(
-        self, key: str, type: Literal["document", "register"] = ..., *, initial: JSON = ..., read_only: bool = ...
+        self, key: str, type: Literal["document", "register"] = ..., *, initial: JSON = ..., read_only: bool = ...,
+        store: str | os.PathLike[str] | None = ...,
     ) -> SynchronizedCopy[JSON]: ...
 
     @overload
     def copy(
-        self, key: str, type: type[_Value], *, initial: _Value = ..., read_only: bool = ...
+        self, key: str, type: type[_Value], *, initial: _Value = ..., read_only: bool = ...,
+        store: str | os.PathLike[str] | None = ...,
     ) -> SynchronizedCopy[_Value]: ...
 
     def copy(
         self, key: str, type: _CopyKind | _ModelClass = "document", *, initial: JSON = _OMITTED,
-        read_only: bool = False,
+        read_only: bool = False, store: str | os.PathLike[str] | None = None,
     ) -> SynchronizedCopy[JSON]:
         """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
 
@@ -11264,16 +13145,32 @@ class StateReader(_ConflictReader):
 
         A copy with `read_only` needs only the right to read, and takes no part in full syncs. The copies of
         `Swarm.state` are always read-only, because they have no agent.
+
+        With `store`, the copy keeps its value and its edits in that folder, which belongs to this copy alone. It then
+        opens and takes edits without a hub, and this call waits at most 2 s for the current value. It raises
+        `StoreError` if the store is locked, damaged or another copy's.
         """
         swarm = self._swarm
         agent = self.agent if isinstance(self, State) else None
+        copy: SynchronizedCopy[JSON] = SynchronizedCopy(
+            swarm.hub, swarm.name, "" if agent is None else agent, key, type, read_only=read_only or agent is None,
+            store=store)
+        first_value = _ABSENT
         if initial is not _OMITTED:
             if read_only or not isinstance(self, State):
                 raise ValueError(f"a read-only copy cannot create {key}; pass initial to member.state.copy() instead")
-            self._create(key, type, initial)
-        copy: SynchronizedCopy[JSON] = SynchronizedCopy(
-            swarm.hub, swarm.name, "" if agent is None else agent, key, type, read_only=read_only or agent is None)
-        copy._open()
+            if copy._model is not None:
+                initial = _initial_document(copy._model, initial)
+            elif type == "set" and isinstance(initial, (set, frozenset)):
+                initial = list(initial)
+            if store is None:
+                self._create(key, copy.type, initial)
+            else:
+                first_value = _Sealer().seal(initial)
+                _check_value_class(copy.type, first_value)
+                # A value that is not valid Unicode could never be saved.
+                _encode_json(first_value)
+        copy._open(first_value)
         return copy
 
 
@@ -11418,12 +13315,8 @@ class State(StateReader, _DocumentWriter):
 
         return _run_transaction(self._swarm, function, keep, attempts)
 
-    def _create(self, key: str, kind: _CopyKind | _ModelClass, initial: JSON) -> None:
+    def _create(self, key: str, kind: _CopyKind, initial: JSON) -> None:
         """Stores the initial value of a copy, unless the key exists."""
-        if inspect.isclass(kind):
-            initial, kind = _initial_document(_ModelType(key, kind), initial), "document"
-        elif kind == "set" and isinstance(initial, (set, frozenset)):
-            initial = list(initial)
         # Most copies find their key, and an agent may be allowed to read a key that it must not write.
         if self._swarm.state.read(key) is not None:
             return
@@ -11431,7 +13324,7 @@ class State(StateReader, _DocumentWriter):
             if kind == "document":
                 self.merge(key, initial, if_revision=0, keep=False)
             else:
-                self.set(key, initial, type=cast(CRDTType, kind), if_revision=0)
+                self.set(key, initial, type=kind, if_revision=0)
         except HubError as error:
             if error.code != "condition_failed":
                 raise
@@ -13122,6 +15015,9 @@ class Hub(_StreamingClient):
 
     For a cluster, separate the URLs with commas. If one hub does not respond, the client fails over to the next.
 
+    `token` is an access token, or a function that returns one. The client calls the function for its first request, and
+    again whenever the hub refuses the token. With asyncio, it can be a coroutine function.
+
     `timeout` is the number of seconds that a hub may be silent, in addition to a call's `wait_ms`. `patience` is the
     number of seconds for which a failed request is retried.
 
@@ -13132,7 +15028,8 @@ class Hub(_StreamingClient):
 
     @classmethod
     def open(
-        cls, folder: str | os.PathLike[str], *, token: str | None = None, timeout: float = 30.0, patience: float = 30.0
+        cls, folder: str | os.PathLike[str], *, token: str | _TokenFunction | None = None, timeout: float = 30.0,
+        patience: float = 30.0,
     ) -> Hub:
         """Connects to the hub of a data folder. Creates the folder and starts the hub if necessary.
 
@@ -13143,8 +15040,14 @@ class Hub(_StreamingClient):
             FileNotFoundError: There is no binary.
             Unreachable: The hub did not start.
         """
-        found = _Runtime.run_blocking(functools.partial(_FolderHub, folder, _clean_token(token)))
+        tokens = _TokenSource(token)
+        try:
+            credential = _credential_from(tokens, timeout)
+        except _AttemptFailed as failure:
+            raise Unreachable(f"cannot open the hub of {folder}: {failure}") from failure.error
+        found = _Runtime.run_blocking(functools.partial(_FolderHub, folder, credential.token))
         hub = cls(found.endpoint.url, token=token, timeout=timeout, patience=patience)
+        hub._tokens = tokens
         hub._folder = found
         hub._endpoint = found.endpoint
         return hub

@@ -10,6 +10,7 @@ import pytest
 import use_package  # noqa: F401
 
 # isort: split
+from moaiflow import HubError
 from moaiflow._copy_changes import _ChangeQueue
 from moaiflow._copy_roster import _CopyRoster
 from moaiflow._frozen import _freeze
@@ -130,7 +131,8 @@ class Session:
             try:
                 patch = edit["patch"]
                 for index, step in enumerate(foreign):
-                    patch, foreign[index] = _move_past(patch, step)
+                    if step is not None:
+                        patch, foreign[index] = _move_past(patch, step)
             except _Collision:
                 patch = None
             if patch is None or edit.get("follows_rejected") or rejects():
@@ -228,7 +230,7 @@ def test_moved_patches_commute_and_the_size_is_exact(seed) -> None:
         assert meter.size_of(after) == len(json.dumps(after, ensure_ascii=False, separators=(",", ":")).encode())
         if len(foreign) == 1 and _moved_patch(local, foreign) is not None:
             moved, step = _move_past(local, foreign[0])
-            assert _patched(after, [step]) == _patched(value, foreign + moved)
+            assert _patched(after, [step] if step else []) == _patched(value, foreign + moved)
         value = after
 
 
@@ -286,3 +288,14 @@ def test_an_edit_that_is_not_valid_unicode_is_not_recorded() -> None:
         with pytest.raises(ValueError, match="surrogates"):
             session.edit(value)
     assert (session.log.value, session.log.newest) == ({"typed": "a"}, 0)
+
+
+def test_an_edit_is_sent_again_without_its_mark_if_the_hub_does_not_know_contested_steps() -> None:
+    session = Session({"typed": "ab"})
+    session.edit({"typed": ""})
+    session.write([{"path": "/typed", "at": 0, "old": "a", "new": ""}])
+    session.deliver()
+    error = HubError(400, {"code": "invalid_request", "field": "/edits/0/patch/0/contested"})
+    assert not session.state.receive_error(session.state.next_request(0), error, 0).decided
+    (edit,) = session.state.next_request(1).body["edits"]
+    assert edit["patch"] == [{"path": "/typed", "at": 0, "old": "b", "new": ""}]

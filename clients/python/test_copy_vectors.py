@@ -35,7 +35,8 @@ def side(case, name):
 
 @cases(PATCHES["diffs"])
 def test_diff(case) -> None:
-    policy = _CopyPolicy(texts=case.get("texts", []))
+    policy = _CopyPolicy()
+    policy.update(policy.fields | {"texts": case.get("texts", [])})
     assert text(_diff(side(case, "old"), side(case, "new"), policy.is_typed)) == text(case["patch"])
 
 
@@ -70,7 +71,7 @@ def test_move(case) -> None:
         return
     moved_local, moved_foreign = _move_steps(local, foreign)
     assert text([moved_local, moved_foreign]) == text([case["moved_local"], case["moved_foreign"]])
-    for patch in ([local, moved_foreign], [foreign, moved_local]):
+    for patch in ([local, moved_foreign] if moved_foreign else [local], [foreign, moved_local]):
         assert text(_patched(side(case, "old"), patch)) == text(case["new"])
 
 
@@ -83,6 +84,7 @@ class Script:
         self.request = None
         self.open_flush = None
         self.now = 1.0
+        self.edit_times = {}
 
     def run(self, step) -> dict:
         """Returns the step's effects."""
@@ -108,7 +110,7 @@ class Script:
         assert self.state.open_entry() == step["entry"]
 
     def update(self, step):
-        return self.state.receive_update(step["event"])
+        return self.state.receive_update(step["event"], self.now)
 
     def sync(self, step) -> None:
         self.state.receive_sync(step["request_id"])
@@ -123,21 +125,30 @@ class Script:
     def end(self, step) -> None:
         draft = self.drafts.pop(step.get("draft"))
         after = _freeze(step["value"])
-        exact = dict(step["step"]) if "step" in step else None
         try:
-            if edit := self.state.edits.make_edit(draft, after, 1.0, exact):
+            if "step" in step:
+                self.state.texts.replace(draft, after, dict(step["step"]), self.now)
+            elif edit := self.state.edits.make_edit(draft, after, self.now):
+                self.edit_times[edit.number] = self.now
                 self.state.edits.add(edit, draft, after)
         finally:
             self.state.edits.end_draft(draft)
+
+    def append(self, step) -> None:
+        self.state.texts.append(step["path"], step["text"], self.now)
+
+    def wait(self, step) -> None:
+        self.now += step["ms"] / 1000
 
     def flush(self, _step) -> None:
         self.open_flush = self.state.begin_flush()
 
     def send(self, step) -> None:
-        self.now += 2.5
+        self.now += 0.02
         request = self.state.next_request(self.now)
         for edit in request.body["edits"] if request else []:
-            assert edit.pop("age_ms", None) == ((self.now - 1.0) * 1000 if "ops" in edit else None)
+            if "ops" in edit:
+                assert edit.pop("age_ms") == int((self.now - self.edit_times[edit["n"]]) * 1000)
         assert text(request and request.body) == text(step["request"])
         self.request = request
 
@@ -146,7 +157,7 @@ class Script:
 
     def error(self, step):
         error = HubError(step["status"], {"code": step["code"]}) if "status" in step else Unreachable()
-        return self.state.receive_error(self.request, error)
+        return self.state.receive_error(self.request, error, self.now)
 
 
 @cases(SCRIPTS)

@@ -34,6 +34,16 @@ class SharedTests(unittest.TestCase):
             "test_the_callbacks_of_all_copies_share_one_thread",
             "test_undoing_a_rejected_edit_does_not_erase_the_edit_of_another_agent")
 
+    def test_appends(self) -> None:
+        self.check("test_appends")
+
+    @pytest.mark.essential
+    def test_copy_stores(self) -> None:
+        self.check("test_copy_stores")
+
+    def test_token_functions(self) -> None:
+        self.check("test_token_functions")
+
     def test_daily_use(self) -> None:
         self.check("test_daily_use")
 

@@ -33,6 +33,7 @@ from ._async.transaction import AsyncTransaction
 from ._async.work import AsyncWork
 from ._changes import PendingChange, PreparedChange
 from ._copy_changes import CopyChange
+from ._copy_status import CopyStatus, RefusedEdit, UnsentEdits
 from ._documents import DocumentWrite, Edit, Merged
 from ._drafts import Draft
 from ._edit_outcomes import EditOutcome
@@ -45,6 +46,7 @@ from ._errors import (
     MergeConflict,
     NotTheHub,
     SchemaViolation,
+    StoreError,
     TaskExpired,
     TaskFailure,
     TaskNotCompleted,
@@ -69,17 +71,19 @@ from ._versions import Discarded, Resolution, StateVersion
 __all__ = [
     "Answer", "AsyncHub", "AsyncMember", "AsyncMemory", "AsyncMemoryReader", "AsyncState", "AsyncStateReader",
     "AsyncSwarm", "AsyncSynchronizedCopy", "AsyncTransaction", "AsyncWork", "Batch", "Change", "CopyChange",
-    "Discarded", "DocumentWrite", "Draft", "Edit", "EditOutcome", "EditRejected", "Hub", "HubError", "InvalidDocument",
-    "Lease", "LeaseLost", "Member", "Memory", "MemoryReader", "MergeConflict", "MergeRule", "Merged", "NotTheHub",
-    "PendingChange", "PolicyReport", "PreparedChange", "Reading", "Resolution", "SchemaViolation", "State",
-    "StateReader", "StateVersion", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted",
-    "Transaction", "Unreachable", "WaitEnded", "Work", "Written", "ballot", "policy_for",
+    "CopyStatus", "Discarded", "DocumentWrite", "Draft", "Edit", "EditOutcome", "EditRejected", "Hub", "HubError",
+    "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader", "MergeConflict", "MergeRule", "Merged",
+    "NotTheHub", "PendingChange", "PolicyReport", "PreparedChange", "Reading", "RefusedEdit", "Resolution",
+    "SchemaViolation", "State", "StateReader", "StateVersion", "StoreError", "Swarm", "SynchronizedCopy", "TaskExpired",
+    "TaskFailure", "TaskNotCompleted", "Transaction", "Unreachable", "UnsentEdits", "WaitEnded", "Work", "Written",
+    "ballot", "policy_for",
 ]
 
 # Tracebacks and pickles use the public names, as they do with the single file.
 for _class in (
-    Answer, Batch, Change, CopyChange, Discarded, EditRejected, HubError, InvalidDocument, Lease, LeaseLost,
-    MergeConflict, Merged, MergeRule, NotTheHub, PendingChange, PolicyReport, PreparedChange, Reading, Resolution,
-    SchemaViolation, StateVersion, TaskExpired, TaskFailure, TaskNotCompleted, Unreachable, WaitEnded, Written,
+    Answer, Batch, Change, CopyChange, CopyStatus, Discarded, EditRejected, HubError, InvalidDocument, Lease, LeaseLost,
+    MergeConflict, MergeRule, Merged, NotTheHub, PendingChange, PolicyReport, PreparedChange, Reading, RefusedEdit,
+    Resolution, SchemaViolation, StateVersion, StoreError, TaskExpired, TaskFailure, TaskNotCompleted, Unreachable,
+    UnsentEdits, WaitEnded, Written,
 ):
     _class.__module__ = __name__

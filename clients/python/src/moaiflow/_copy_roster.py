@@ -5,34 +5,14 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Iterable
-from dataclasses import dataclass, field
 
+from ._copy_requests import _CopyRequest, _create_request
 from ._copy_state import _EditRequest, _MustReconnect
-from ._errors import HubError, Unreachable, _is_transient
+from ._errors import HubError, StoreError, Unreachable, _is_transient, _log
 from ._live_copy import _LiveCopy
 from ._models import JSON
 
 _MAX_COPIES_PER_REQUEST = 1000
-
-
-@dataclass
-class _CopyRequest:
-    """A POST below /copies."""
-
-    path: str
-    body: dict[str, JSON]
-    # A field that the hub's response has.
-    has: str
-    copies: list[_LiveCopy] = field(default_factory=list)
-    edits: _EditRequest | None = None
-
-    @property
-    def opens(self) -> bool:
-        return self.path in ("/open", "/watch")
-
-    @property
-    def closes(self) -> bool:
-        return self.path in ("/close", "/unwatch")
 
 
 class _CopyRoster:
@@ -42,10 +22,16 @@ class _CopyRoster:
         self.copies: dict[str, _LiveCopy] = {}
         # The ID of the stream, once it is ready.
         self.stream: str | None = None
+        # Why the latest attempt to get a stream has failed.
+        self._outage: Exception | None = None
         # Dicts without values are ordered sets.
         self._to_open: dict[_LiveCopy, None] = {}
         self._to_close: dict[_LiveCopy, None] = {}
         self._turns: dict[_LiveCopy, None] = {}
+        # The IDs that stored copies have left on this stream. Closing one would refuse the edits of a backup.
+        self._to_suspend: dict[str, _LiveCopy] = {}
+        # The IDs that the hub has not suspended. With hubs up to 0.6.0, only a new stream gets rid of them.
+        self._stray_ids: set[str] = set()
         # The time at which each copy that pauses within a run gets its turn.
         self._paused: dict[_LiveCopy, float] = {}
         # The IDs of the copies that confirm each sync request.
@@ -57,11 +43,11 @@ class _CopyRoster:
 
     @property
     def is_empty(self) -> bool:
-        return not (self.copies or self._to_close)
+        return not (self.copies or self._to_close or self._to_suspend)
 
     @property
     def has_request(self) -> bool:
-        return bool(self._turns or self._to_confirm or self._to_open or self._to_close)
+        return bool(self._turns or self._to_confirm or self._to_open or self._to_close or self._to_suspend)
 
     @property
     def next_turn_at(self) -> float:
@@ -72,29 +58,48 @@ class _CopyRoster:
         return all(copy.state.is_open for copy in reversed(self.copies.values()))
 
     def add(self, copy: _LiveCopy) -> None:
+        if copy.id in self.copies:
+            detail = f"another copy of {copy.key} is sending the same stored edits; open this store after it is done"
+            copy.end(StoreError("store_locked", detail))
+            self.release([copy])
+            return
         self.copies[copy.id] = copy
         if self.stream is not None:
             self._to_open[copy] = None
+        elif copy.store is not None:
+            # Otherwise each copy that an offline program opens would wait out the backoff.
+            copy.connection_error = self._outage
 
     def remove(self, copy: _LiveCopy, error: Exception | None = None) -> None:
-        if self.copies.pop(copy.id, None) is None:
+        if self.copies.get(copy.id) is not copy:
             return
+        del self.copies[copy.id]
         self._to_open.pop(copy, None)
         self._turns.pop(copy, None)
         self._paused.pop(copy, None)
         self._deadlines.pop(copy, None)
         self._suspects.discard(copy)
-        self._to_close[copy] = None
         copy.end(error)
-        if copy.is_read_only and self.stream is None:
+        if self.stream is None and (copy.is_read_only or copy.store is not None):
             self.release([copy])
+        elif copy.store is None or copy.is_read_only:
+            self._to_close[copy] = None
+        else:
+            self._to_suspend[copy.id] = copy
 
     def release(self, copies: Iterable[_LiveCopy] | None = None) -> None:
         """Stops telling the hub that these copies, or all removed copies, have closed."""
+        if copies is None:
+            self._end_suspensions(list(self._to_suspend))
         for copy in list(self._to_close if copies is None else copies):
             self._to_close.pop(copy, None)
             copy.is_released = True
             copy.notify()
+
+    def _end_suspensions(self, ids: list[str]) -> None:
+        for id in ids:
+            if (copy := self._to_suspend.pop(id, None)) and copy.has_ended and copy.id == id:
+                self.release([copy])
 
     def schedule(self, copy: _LiveCopy) -> None:
         """Queues the requests that a change of the copy has made due."""
@@ -104,22 +109,34 @@ class _CopyRoster:
         for request_id in copy.state.take_confirmations():
             self._to_confirm.setdefault(request_id, {})[copy.id] = None
 
+    def _continue(self, copy: _LiveCopy) -> None:
+        """Schedules a copy that may have new outcomes, and opens its next ID if one is finished."""
+        self.schedule(copy)
+        id = copy.id
+        if not copy.has_ended and copy.state.leave_finished_id():
+            del self.copies[id]
+            if self.stream is not None:
+                self._to_suspend[id] = copy
+            self.add(copy)
+
     # The stream
 
     def connect(self, stream: str) -> None:
         self.stream = stream
+        self._outage = None
         self._to_open = dict.fromkeys(self.copies.values())
 
     def disconnect(self) -> None:
         self.stream = None
-        for due in (self._to_open, self._turns, self._paused, self._to_confirm, self._deadlines):
+        for due in (self._to_open, self._turns, self._paused, self._to_confirm, self._deadlines, self._stray_ids):
             due.clear()
         # A read-only copy ends with its stream.
         self.release([copy for copy in self._to_close if copy.is_read_only])
+        self._end_suspensions(list(self._to_suspend))
         for copy in self.copies.values():
-            copy.state.disconnect()
+            copy.disconnect()
 
-    def receive_event(self, name: str, event: dict[str, JSON]) -> None:
+    def receive_event(self, name: str, event: dict[str, JSON], now: float) -> None:
         """Raises _MustReconnect if a patch does not fit."""
         for copy_id in event["copies"]:
             if (copy := self.copies.get(copy_id)) is None:
@@ -128,14 +145,17 @@ class _CopyRoster:
                 copy.state.receive_sync(event["request_id"])
             else:
                 try:
-                    copy.receive_update(event)
+                    copy.receive_update(event, now)
                 except HubError as error:
                     self.remove(copy, error)
                 if event.get("opened"):
                     self._deadlines.pop(copy, None)
-            self.schedule(copy)
+            self._continue(copy)
 
     def check_openings(self, now: float) -> None:
+        # Reconnecting earlier would end the flush of a stored copy that is closing.
+        if self._stray_ids and not any(copy.state.edits.pending for copy in self.copies.values()):
+            raise _MustReconnect("the hub has not suspended a stored copy, and full syncs would wait for it")
         for copy, deadline in itertools.islice(self._deadlines.items(), 1):
             if now > deadline:
                 raise _MustReconnect(f"the stream did not open the copy of {copy.key} in time")
@@ -143,10 +163,13 @@ class _CopyRoster:
     # Requests
 
     def next_request(self, now: float) -> _CopyRequest | None:
-        if self._to_open:
-            return self._open_request()
         if self._to_confirm:
             return self._confirm_request()
+        # A store that is opened again may bring back an ID that is still to be suspended.
+        if self._to_suspend:
+            return self._suspend_request()
+        if self._to_open:
+            return self._open_request()
         if self._to_close:
             return self._close_request()
         for copy in [copy for copy, end in self._paused.items() if end <= now]:
@@ -160,24 +183,31 @@ class _CopyRoster:
                 self._paused[copy] = copy.state.pause_end
             elif edits := copy.state.next_request(now):
                 body = {"agent_id": copy.agent} | edits.body
-                return _CopyRequest(f"/{copy.id}/edits", body, "accepted", [copy], edits)
+                return _CopyRequest(f"/copies/{copy.id}/edits", body, "accepted", [copy], edits)
         return None
 
     def _open_request(self) -> _CopyRequest:
         first = next(iter(self._to_open))
         copies = [first] if first in self._suspects else _of_first_agent(self._to_open)
+        if uncreated := next((copy for copy in copies if copy.must_create_key), None):
+            return _create_request(uncreated)
         entries = [{"copy_id": copy.id, "state_key": copy.key} | copy.state.open_entry() for copy in copies]
         if first.is_read_only:
-            return _CopyRequest("/watch", {"stream": self.stream, "copies": entries}, "watching", copies)
+            return _CopyRequest("/copies/watch", {"stream": self.stream, "copies": entries}, "watching", copies)
         body = {"agent_id": first.agent, "stream": self.stream, "copies": entries}
-        return _CopyRequest("/open", body, "opened", copies)
+        return _CopyRequest("/copies/open", body, "opened", copies)
 
     def _close_request(self) -> _CopyRequest:
         copies = _of_first_agent(self._to_close)
         ids = [copy.id for copy in copies]
         if copies[0].is_read_only:
-            return _CopyRequest("/unwatch", {"stream": self.stream, "copies": ids}, "watching", copies)
-        return _CopyRequest("/close", {"agent_id": copies[0].agent, "copies": ids}, "closed", copies)
+            return _CopyRequest("/copies/unwatch", {"stream": self.stream, "copies": ids}, "watching", copies)
+        return _CopyRequest("/copies/close", {"agent_id": copies[0].agent, "copies": ids}, "closed", copies)
+
+    def _suspend_request(self) -> _CopyRequest:
+        agent = next(iter(self._to_suspend.values())).agent
+        ids = [id for id, copy in self._to_suspend.items() if copy.agent == agent][:_MAX_COPIES_PER_REQUEST]
+        return _CopyRequest("/copies/close", {"agent_id": agent, "copies": ids, "suspend_on": self.stream}, "closed")
 
     def _confirm_request(self) -> _CopyRequest:
         request_id, due = next(iter(self._to_confirm.items()))
@@ -186,10 +216,11 @@ class _CopyRoster:
             del due[copy_id]
         if not due:
             del self._to_confirm[request_id]
-        return _CopyRequest("/confirm", {"request_id": request_id, "stream": self.stream, "copies": ids}, "confirmed")
+        body = {"request_id": request_id, "stream": self.stream, "copies": ids}
+        return _CopyRequest("/copies/confirm", body, "confirmed")
 
     def receive_response(self, request: _CopyRequest, response: dict[str, JSON], open_deadline: float) -> bool:
-        """Returns whether the next request can follow without a backoff."""
+        """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
         if request.edits is not None:
             copy = request.copies[0]
             copy.state.receive_response(request.edits, response)
@@ -197,44 +228,73 @@ class _CopyRoster:
             self.schedule(copy)
             edits = request.body["edits"]
             return not edits or bool(response["accepted"] >= edits[0]["n"])
-        if request.closes:
+        if request.creates:
+            request.copies[0].note_creation(response["cursor"])
+        elif request.suspends:
+            self._end_suspensions(request.body["copies"])
+        elif request.closes:
             self.release(request.copies)
         elif request.opens and request.body["stream"] == self.stream:
-            for copy in request.copies:
+            if any(copy.id in self._stray_ids for copy in request.copies):
+                raise _MustReconnect("the stream still has an earlier opening of a stored copy")
+            for copy, entry in zip(request.copies, request.body["copies"], strict=True):
+                # The stream may have been faster, and have finished that ID.
+                if copy.id != entry["copy_id"]:
+                    continue
                 self._to_open.pop(copy, None)
                 self._suspects.discard(copy)
                 if not (copy.state.is_open or copy.has_ended):
                     self._deadlines[copy] = open_deadline
         return True
 
-    def receive_error(self, request: _CopyRequest, error: HubError | Unreachable) -> bool:
+    def receive_error(self, request: _CopyRequest, error: HubError | Unreachable, now: float) -> bool:
         """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
         if request.edits is not None:
-            return self._receive_edits_error(request.copies[0], request.edits, error)
+            return self._receive_edits_error(request.copies[0], request.edits, error, now)
         is_transient = _is_transient(error)
-        if request.closes and not (is_transient and self.copies):
+        if request.suspends and not (is_transient and self.copies):
+            self._end_suspensions(request.body["copies"])
+            if request.body["suspend_on"] == self.stream:
+                self._stray_ids.update(request.body["copies"])
+        elif request.closes and not (is_transient and self.copies):
             self.release(request.copies)
-        elif request.opens and is_transient:
+        elif (request.opens or request.creates) and is_transient:
             self.report_outage(error)
+        elif request.creates and isinstance(error, HubError):
+            self._receive_creation_error(request.copies[0], error)
         elif request.opens and len(request.copies) > 1:
             self._suspects.update(copy for copy in request.copies if not copy.has_ended)
         elif request.opens:
             self.remove(request.copies[0], error)
         return not is_transient
 
-    def _receive_edits_error(self, copy: _LiveCopy, edits: _EditRequest, error: HubError | Unreachable) -> bool:
+    def _receive_edits_error(
+        self, copy: _LiveCopy, edits: _EditRequest, error: HubError | Unreachable, now: float
+    ) -> bool:
         if copy.has_ended:
             return True
         try:
-            can_continue = copy.receive_error(edits, error)
+            can_continue = copy.receive_error(edits, error, now)
         except HubError:
             self.remove(copy, error)
             return True
-        self.schedule(copy)
+        self._continue(copy)
         return can_continue
+
+    def _receive_creation_error(self, copy: _LiveCopy, error: HubError) -> None:
+        # An agent may be allowed to read a key that it must not write.
+        if error.code != "condition_failed" and error.status != 403:
+            if error.status == 401 or not copy.state.edits.pending:
+                self.remove(copy, error)
+                return
+            # Otherwise the store's edits would never get an outcome.
+            _log.warning("the hub rejected the initial value of %s: %s", copy.key, error)
+        copy.note_creation(None)
 
     def report_outage(self, error: Exception) -> None:
         """Tells the copies that have never been opened, because their callers wait only for a limited time."""
+        if self.stream is None:
+            self._outage = error
         for copy in self.copies.values():
             if copy.is_new:
                 copy.connection_error = error

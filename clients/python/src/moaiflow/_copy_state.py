@@ -2,29 +2,26 @@
 
 from __future__ import annotations
 
-import itertools
+import collections
+import functools
 import math
-from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from ._copy_policy import _CopyPolicy
+from ._earlier_ids import _EarlierID, _widened_rejection
+from ._edit_requests import _drop_contested_marks, _next_edits
 from ._edits import _EditLog
 from ._errors import EditRejected, HubError, Unreachable, _is_transient
 from ._frozen import _ABSENT, _freeze
 from ._models import JSON
 from ._operations import _CopyKind
-from ._patches import _patched, _PatchMisfit, _Step
+from ._patches import _diff, _patched, _PatchMisfit, _Step
 from ._pending_edits import _PendingEdit
-from ._value_sizes import _json_size
+from ._text_editor import _TextEditor
 from .types import CombinedChange
 
-_MAX_REQUEST_EDITS = 1000
-_MAX_REQUEST_BYTES = 1 << 20
 _MAX_SYNC_REQUESTS = 1000
 # The seconds between the requests of a run, in which its edits gather.
 _RUN_PAUSE = 0.015
-# The bytes of an edit with one text step, without its strings.
-_TEXT_EDIT_BYTES = 100
 # The statuses for a body that the hub does not read, for example because a value is nested too deeply.
 _UNREADABLE = (400, 413, 422)
 
@@ -57,10 +54,13 @@ class _Effects:
     """The effects of an update or a failed request."""
 
     patch: list[_Step] = field(default_factory=list)
-    has_decided: bool = False
-    rejections: dict[int, EditRejected] = field(default_factory=dict)
+    decided: list[_PendingEdit] = field(default_factory=list)
     lost: list[JSON] = field(default_factory=list)
     combined: list[CombinedChange] = field(default_factory=list)
+
+    @functools.cached_property
+    def rejections(self) -> dict[int, EditRejected]:
+        return {edit.number: edit.rejection for edit in self.decided if edit.rejection is not None}
 
 
 class _CopyState:
@@ -68,11 +68,20 @@ class _CopyState:
         self._key = key
         self._kind: _CopyKind = kind
         self.edits = _EditLog(key, kind)
+        self.texts = _TextEditor(key, self.edits)
+        # A stored copy is open under the first of these IDs, until none is left.
+        self.earlier_ids: collections.deque[_EarlierID] = collections.deque()
+        # The revision of the last update under the current ID.
+        self.seen_revision = 0
+        # The number of the last outcome that the store has, or None without a store.
+        self._saved_decided: int | None = None
         # Whether the current stream has opened the copy.
         self.is_open = False
         self._openings = 0
         self._needs_whole = False
         self._has_stale_base = False
+        # Hubs up to 0.6.0 refuse a step with `contested`.
+        self._omits_contested = False
         # The numbers of the last edit that was sent, that the hub has, and that must be sent alone.
         self._sent = 0
         self._accepted = 0
@@ -84,6 +93,40 @@ class _CopyState:
         # The newest edit at the time of each sync request, and the requests that await a confirmation.
         self._sync_edits: dict[str, int] = {}
         self._unconfirmed: dict[str, int] = {}
+
+    # The store
+
+    def resume(self, earlier_ids: list[_EarlierID], sent: int) -> None:
+        self.earlier_ids.extend(earlier_ids)
+        self.note_saved(decided=self.edits.decided, sent=sent)
+
+    @property
+    def sent_after_save(self) -> int:
+        """An open copy's edits count as sent once they are saved, which spares each request a second flush to disk."""
+        return max(self._sent, self._last_of_id) if self.is_open else self._sent
+
+    def note_saved(self, *, decided: int, sent: int) -> None:
+        self._saved_decided = decided
+        self._sent = sent
+
+    def leave_finished_id(self) -> bool:
+        """Returns whether the copy must now be opened under its next ID."""
+        if not self.earlier_ids or self.edits.decided < self._last_of_id:
+            return False
+        self.earlier_ids.popleft()
+        self.seen_revision = 0
+        self.disconnect()
+        return True
+
+    @property
+    def _last_of_id(self) -> int:
+        return self.earlier_ids[0].last_edit if self.earlier_ids else self.edits.newest
+
+    @property
+    def _last_sendable(self) -> int:
+        if self._saved_decided is None:
+            return self.edits.newest
+        return min(self._sent, self._last_of_id) if self._saved_decided == self.edits.decided else 0
 
     # The stream
 
@@ -100,36 +143,51 @@ class _CopyState:
         if self._needs_whole:
             entry["whole"] = True
         if self._sent > self.edits.decided:
-            entry["sent"] = self._sent
+            entry["sent"] = min(self._sent, self._last_of_id)
         return entry
 
-    def receive_update(self, update: dict[str, JSON]) -> _Effects:
+    def receive_update(self, update: dict[str, JSON], now: float) -> _Effects:
         """Raises _MustReconnect if the patch does not fit, and HubError if the key has another type."""
         self._check_type(update.get("crdt_type"))
+        edits = self.edits
         patch = _freeze(update["patch"])
+        parts = [] if update.get("reset") else _exact_parts(update)
         try:
-            confirmed = _patched(_ABSENT if update.get("reset") else self.edits.confirmed, patch)
+            steps = [step for part, _ in parts for step in part] if parts else patch
+            confirmed = _patched(_ABSENT if update.get("reset") else edits.confirmed, steps)
         except _PatchMisfit:
             self._needs_whole = True
             self.is_open = False
             raise _MustReconnect(f"a change of {self._key} does not fit its copy") from None
         if policy := update.get("policy"):
-            self.edits.policy = _CopyPolicy(policy["value_bytes"], policy["texts"], policy.get("edit_rules", False))
-        if update.get("reset"):
-            patch = _freeze(self.edits.diff(self.edits.confirmed, confirmed))
+            edits.policy.update(policy)
         if update.get("opened"):
             self._open()
-        decided = self.edits.decided
-        rejections = self.edits.advance(confirmed, update.get("decided", 0), update.get("rejection"), patch)
-        self.edits.cursor = update["cursor"]
+        rejection = update.get("rejection")
+        if self.earlier_ids:
+            rejection = _widened_rejection(update, edits.decided + 1, self.seen_revision)
+        effects = _Effects(patch, [], update.get("lost", []), update.get("combined", []))
+        for index, (part, decided) in enumerate(parts, 1):
+            value = confirmed if index == len(parts) else _patched(edits.confirmed, part)
+            effects.decided += edits.advance(value, min(decided, self._last_of_id), rejection, part, now)
+        rest = [] if parts else patch
+        if update.get("reset"):
+            effects.patch = _freeze(_diff(edits.confirmed, confirmed))
+            rest = None
+        decided = min(update.get("decided", 0), self._last_of_id)
+        effects.decided += edits.advance(confirmed, decided, rejection, rest, now)
+        edits.cursor = update["cursor"]
+        self.seen_revision = _cursor_revision(update["cursor"])
+        if self.earlier_ids:
+            self.earlier_ids[0].order_later_edits(effects.decided, edits.pending, update["cursor"])
         self._complete_flushes()
-        return _Effects(
-            patch, self.edits.decided > decided, rejections, update.get("lost", []), update.get("combined", []))
+        return effects
 
     def _open(self) -> None:
         self.is_open = True
         self._openings += 1
         self._needs_whole = False
+        self._omits_contested = False
         self._accepted = 0
         for flush in self._flushes:
             flush.revision = None
@@ -147,7 +205,7 @@ class _CopyState:
 
     @property
     def _can_send_edits(self) -> bool:
-        return bool(self.edits.pending) and self.edits.decided >= self._accepted
+        return self._accepted <= self.edits.decided < self._last_sendable
 
     @property
     def pause_end(self) -> float:
@@ -169,53 +227,15 @@ class _CopyState:
         # A flush goes first, so that it also ends while other threads keep editing.
         if flushes := self._unasked_flushes():
             return _EditRequest({"edits": []}, self._openings, flushes)
-        body: dict[str, JSON] = {"edits": self._next_edits(now)}
+        oldest = self.edits.decided + 1
+        last = oldest if oldest <= self._alone_until else self._last_sendable
+        body: dict[str, JSON] = {"edits": _next_edits(self.edits, last, now, has_base=not self._has_stale_base)}
+        if self._omits_contested:
+            _drop_contested_marks(body["edits"])
         if self.edits.pending[0].patch and not self._has_stale_base:
             body["base"] = self.edits.cursor
         self._sent = max(self._sent, body["edits"][-1]["n"])
         return _EditRequest(body, self._openings)
-
-    def _next_edits(self, now: float) -> list[dict[str, JSON]]:
-        count = 1 if self.edits.pending[0].number <= self._alone_until else _MAX_REQUEST_EDITS
-        candidates = itertools.islice(self._edits_of_one_form(now), count)
-        edits = [next(candidates)]
-        size = 0
-        for fields in candidates:
-            size = (size or _request_size(edits[0])) + _request_size(fields)
-            if size > _MAX_REQUEST_BYTES:
-                break
-            edits.append(fields)
-        return edits
-
-    def _edits_of_one_form(self, now: float) -> Iterator[dict[str, JSON]]:
-        """Yields the oldest pending edits that can share a request."""
-        pending = self.edits.pending
-        first = pending[0]
-        is_typing = self.edits.policy.is_typing
-        if is_typing(first.preview) and not self._has_stale_base:
-            for edit in itertools.takewhile(lambda edit: is_typing(edit.preview), pending):
-                yield {"n": edit.number, "patch": edit.preview}
-            return
-        lead = self.edits.first_lead(has_base=not self._has_stale_base) if first.patch else []
-        for edit in itertools.takewhile(lambda edit: bool(edit.patch) == bool(first.patch), pending):
-            yield self._edit_fields(edit, lead if edit is first else edit.lead, now)
-
-    def _edit_fields(self, edit: _PendingEdit, lead: list[_Step], now: float) -> dict[str, JSON]:
-        if not edit.patch:
-            age_ms = max(0, int((now - edit.made_at) * 1000))
-            return {"n": edit.number, "ops": edit.operations, "base": edit.base, "age_ms": age_ms}
-        fields: dict[str, JSON] = {"n": edit.number, "patch": edit.patch}
-        if lead:
-            fields["from"] = lead
-        if edit.follows_rejected:
-            fields["follows_rejected"] = True
-        if self._kind != "document":
-            fields["overwrites"] = True
-        elif edit.rules and self.edits.policy.takes_edit_rules:
-            fields["rules"] = edit.rules
-        elif edit.has_numeric_strings:
-            fields["same_change"] = "numeric_strings"
-        return fields
 
     def receive_response(self, request: _EditRequest, response: dict[str, JSON]) -> None:
         if request.opening != self._openings:
@@ -227,7 +247,7 @@ class _CopyState:
             flush.revision = _cursor_revision(response["cursor"])
         self._complete_flushes()
 
-    def receive_error(self, request: _EditRequest, error: HubError | Unreachable) -> _Effects | None:
+    def receive_error(self, request: _EditRequest, error: HubError | Unreachable, now: float) -> _Effects | None:
         """Returns None if the request must be retried after a backoff.
 
         Raises _MustReconnect, or the error itself if it fails the copy.
@@ -245,13 +265,15 @@ class _CopyState:
             return _Effects()
         if error.status not in _UNREADABLE or not edits:
             raise error
+        if "contested" in str(error) and _drop_contested_marks(edits):
+            self._omits_contested = True
+            return _Effects()
         if len(edits) > 1:
             self._alone_until = edits[-1]["n"]
             return _Effects()
         number = edits[0]["n"]
         rejection = {"first": number, "n": number, "code": error.code, "detail": error.detail}
-        rejections = self.edits.advance(self.edits.confirmed, number, rejection, [])
-        return _Effects(has_decided=bool(rejections), rejections=rejections)
+        return _Effects(decided=self.edits.advance(self.edits.confirmed, number, rejection, [], now))
 
     # Flushes
 
@@ -293,13 +315,15 @@ class _CopyState:
         return due
 
 
-def _request_size(edit: dict[str, JSON]) -> int:
-    """The approximate bytes that an edit takes in a request. It does not encode the many edits of a run."""
-    patch = edit.get("patch", ())
-    if len(patch) == 1 and "at" in patch[0] and "from" not in edit:
-        step = patch[0]
-        return _TEXT_EDIT_BYTES + _json_size(step["path"] + step["old"] + step["new"])
-    return _json_size(edit)
+def _exact_parts(update: dict[str, JSON]) -> list[tuple[list[_Step], int]]:
+    """The steps and the `decided` of each part. Consecutive foreign parts are joined, and share one work budget."""
+    parts: list[tuple[list[_Step], int]] = []
+    for part in _freeze(update.get("parts", ())):
+        if parts and not (parts[-1][1] or part.get("decided")):
+            parts[-1][0].extend(part["patch"])
+        else:
+            parts.append((list(part["patch"]), part.get("decided", 0)))
+    return parts
 
 
 def _cursor_revision(cursor: str) -> int:

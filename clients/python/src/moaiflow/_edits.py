@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import functools
 
+from ._appends import _AppendBurst, _AppendTarget
 from ._copy_policy import _CopyPolicy
 from ._errors import EditRejected, _EditTooLarge
 from ._frozen import _ABSENT
@@ -13,13 +15,15 @@ from ._models import JSON
 from ._moves import _moved_patch
 from ._operations import _EMPTY_VALUES, _apply, _CopyKind, _difference
 from ._patches import _diff, _is_same, _patched, _PatchMisfit, _ReleasedPatch, _Step
-from ._pending_edits import _OpenDraft, _PendingEdit, _RunEnd
+from ._pending_edits import _chained_groups, _OpenDraft, _PendingEdit
 from ._previews import _Previews, _with_previews
-from ._text_steps import _utf8_length
-from ._value_sizes import _growth, _SizeMeter
+from ._text_runs import _APPEND_MEMORY, _TextRuns
+from ._value_sizes import _growth, _json_size, _SizeMeter
 from .types import Operation
 
 _MAX_PENDING_EDITS = 10_000
+# The base of an operation of a stored copy that has never connected.
+_NO_CURSOR = "0000000000000000-0"
 
 
 class _EditLog:
@@ -27,24 +31,35 @@ class _EditLog:
 
     def __init__(self, key: str, kind: _CopyKind) -> None:
         self._key = key
-        self._kind: _CopyKind = kind
+        self.kind: _CopyKind = kind
         self._drafts: set[_OpenDraft] = set()
         self._previews = _Previews()
         self._shown = _ABSENT
         self._meter = _SizeMeter()
-        self._run_end: _RunEnd | None = None
+        self._burst: _AppendBurst | None = None
         # The value that the oldest pending patch edit began with, and the value that the newest one left.
         self._first_before = _ABSENT
         self._last_after = _ABSENT
         self.policy = _CopyPolicy()
+        self.runs = _TextRuns()
         self.pending: collections.deque[_PendingEdit] = collections.deque()
         self.newest = 0
         self.confirmed = _ABSENT
         self.cursor: str | None = None
+        self._first_base = _NO_CURSOR
 
     @property
     def value(self) -> JSON:
-        return self.or_empty(self._shown)
+        return self.or_empty(self.shown)
+
+    @property
+    def shown(self) -> JSON:
+        self._end_burst()
+        return self._shown
+
+    @property
+    def oldest_patch_edit(self) -> _PendingEdit | None:
+        return next(edit for edit in self.pending if edit.patch) if self._has_patch_edit else None
 
     @property
     def decided(self) -> int:
@@ -52,7 +67,7 @@ class _EditLog:
         return self.newest - len(self.pending)
 
     def or_empty(self, value: JSON) -> JSON:
-        return _EMPTY_VALUES[self._kind] if value is _ABSENT else value
+        return _EMPTY_VALUES[self.kind] if value is _ABSENT else value
 
     def diff(self, old: JSON, new: JSON) -> list[_Step]:
         return _diff(old, new, self.policy.is_typed)
@@ -61,10 +76,42 @@ class _EditLog:
         """Leads to the value that the oldest patch edit began with, from the confirmed value or an absent value."""
         return self.diff(self.confirmed if has_base else _ABSENT, self._first_before)
 
+    def restore(self, confirmed: JSON, decided: int, pending: list[_PendingEdit], start: JSON) -> None:
+        """Fills a new log from a store. `start` is the value that the oldest patch edit began with."""
+        self.confirmed = confirmed
+        self.pending.extend(pending)
+        self.newest = decided + len(pending)
+        self._previews.value = confirmed
+        self._previews.held.add(path for edit in pending if not edit.patch for path in edit.paths)
+        self._shown = self._with_operations(confirmed)
+        for edit in pending:
+            self.policy.add_texts(edit.rules or {})
+        self._first_before = start
+        for index, group in enumerate(_chained_groups(pending)):
+            before = _patched(self._last_after, group[0].lead) if index else start
+            self._last_after = _patched(before, [step for edit in group for step in edit.patch])
+            if not group[0].follows_rejected:
+                foreign = self.diff(before, self._previews.value) if self.kind == "document" else None
+                self._previews.restore(group, foreign, self.policy)
+                held = {path for edit in group if edit.preview is None for path in edit.paths}
+                self._shown = self._previews.shown(_overlay(self._shown, self._last_after, held))
+
+    def rebase_on_creation(self, cursor: str) -> None:
+        """Takes the cursor at which a copy that has never connected has stored its initial value."""
+        self._first_base = cursor
+        for edit in self.pending:
+            edit.base = cursor
+        for draft in self._drafts:
+            draft.base = cursor
+
+    def _with_operations(self, confirmed: JSON) -> JSON:
+        operations = [operation for edit in self.pending if not edit.patch for operation in edit.operations]
+        return _apply(self.kind, self.or_empty(confirmed), operations) if operations else confirmed
+
     # Drafts
 
     def begin_draft(self) -> _OpenDraft:
-        draft = _OpenDraft(self._shown, self.cursor, self._run_end)
+        draft = _OpenDraft(self.shown, self.cursor or self._first_base, self.runs.end)
         self._drafts.add(draft)
         return draft
 
@@ -77,8 +124,8 @@ class _EditLog:
         `step` is the exact text step that leads to `after`, if the caller knows it.
         """
         edit = _PendingEdit(self.newest + 1, draft.base, now, [], [], [])
-        if self._kind != "document":
-            edit.operations = _difference(self._kind, self.or_empty(draft.before), after)
+        if self.kind != "document":
+            edit.operations = _difference(self.kind, self.or_empty(draft.before), after)
             edit.paths = self._changed_fields(edit.operations)
             if not edit.operations:
                 return None
@@ -101,8 +148,8 @@ class _EditLog:
 
     def add(self, edit: _PendingEdit, draft: _OpenDraft, after: JSON) -> None:
         """Takes the result and the arguments of `make_edit`. Raises ValueError if the value would be too large."""
-        if len(self.pending) >= _MAX_PENDING_EDITS:
-            raise RuntimeError(f"the copy of {self._key} has {_MAX_PENDING_EDITS} unsent edits; call flush() first")
+        self._check_room()
+        self._end_burst()
         if self._shown is not draft.before and edit.patch:
             # Content that is not valid Unicode must raise here, also if the copy will not show it.
             _growth(draft.before, after, edit.patch)
@@ -110,12 +157,30 @@ class _EditLog:
         self._check_size(edit, draft.before, shown, steps if self._shown is draft.before else None)
         if edit.patch:
             self._chain(edit, draft.before, after)
-        self._run_end = None
+        preview = steps if self.kind == "document" and not edit.follows_rejected else None
         if not edit.follows_rejected:
-            self._show(edit, shown, steps if self._kind == "document" else None)
+            self._shown = shown
+            self._previews.add(edit, preview, shown)
+        if draft.run_end is not None and draft.run_end.is_contested:
+            edit.inherit_contest()
+        self.runs.note_edit(edit, shown, preview, is_typing=self.policy.is_typing(preview))
         if edit.operations:
             for other in self._drafts:
                 other.changed |= self._changed_fields(edit.operations)
+        self._enqueue(edit)
+
+    def add_marked(self, edit: _PendingEdit, before: JSON, after: JSON) -> None:
+        """Takes an edit of a value that the copy no longer shows."""
+        self._check_room()
+        self._end_burst()
+        self._chain(edit, before, after)
+        self._enqueue(edit)
+
+    def _check_room(self) -> None:
+        if len(self.pending) >= _MAX_PENDING_EDITS:
+            raise RuntimeError(f"the copy of {self._key} has {_MAX_PENDING_EDITS} unsent edits; call flush() first")
+
+    def _enqueue(self, edit: _PendingEdit) -> None:
         self.pending.append(edit)
         self.newest = edit.number
 
@@ -125,14 +190,14 @@ class _EditLog:
         return bool(self.pending and self.pending[-1].patch)
 
     def _changed_fields(self, operations: list[Operation]) -> frozenset[_HeldPath]:
-        if self._kind == "map":
+        if self.kind == "map":
             return frozenset((operation["field"],) for operation in operations)
-        return frozenset([()] if self._kind == "register" else [])
+        return frozenset([()] if self.kind == "register" else [])
 
     def _shown_with(self, edit: _PendingEdit, before: JSON, after: JSON) -> tuple[JSON, list[_Step] | None]:
         """Returns the shown value with the edit, and the edit's steps as they apply to the shown value, if they do."""
         if not edit.patch:
-            return _apply(self._kind, self.value, edit.operations), None
+            return _apply(self.kind, self.value, edit.operations), None
         if self._shown is before:
             return after, edit.patch
         if (steps := _moved_patch(edit.patch, self.diff(before, self._shown))) is not None:
@@ -140,7 +205,7 @@ class _EditLog:
         return _overlay(self._shown, after, edit.paths), None
 
     def _check_size(self, edit: _PendingEdit, began: JSON, shown: JSON, steps: list[_Step] | None) -> None:
-        if self._kind == "counter":
+        if self.kind == "counter":
             return
         before = self._meter.size_of(self._shown)
         size = self._meter.size_of(shown) if steps is None else before + _growth(self._shown, shown, steps)
@@ -160,45 +225,67 @@ class _EditLog:
             edit.lead = self.diff(self._last_after, before)
         self._last_after = after
 
-    def _show(self, edit: _PendingEdit, shown: JSON, preview: list[_Step] | None) -> None:
-        self._shown = shown
-        self._previews.add(edit, preview, shown)
-        if preview is not None and len(preview) == 1 and "at" in (step := preview[0]):
-            self._run_end = _RunEnd(step["path"], step["at"] + _utf8_length(step["new"]), edit.paths)
+    # Bursts of appends
+
+    def begin_burst(self, path: str, target: _AppendTarget, now: float) -> None:
+        """Lets further appends follow the newest edit, which is an append, if all that is shown is previewed."""
+        end = self.runs.end
+        if end is not None and not self._previews.held and self.policy.is_typed(end.path):
+            size = self._meter.size_of(self._shown)
+            self._burst = _AppendBurst(path, target, end.held, end.offset, end.offset, size, now)
+
+    def extend_burst(self, path: str, text: str, now: float) -> _PendingEdit | None:
+        """Returns None if the append needs an ordinary edit."""
+        burst = self._burst
+        if burst is None or burst.given_path != path or now - burst.appended_at > _APPEND_MEMORY:
+            return None
+        size = burst.size + _json_size(text) - len('""')
+        if size > self.policy.value_bytes:
+            return None
+        self._check_room()
+        self._enqueue(burst.add(self.newest + 1, text, size, now))
+        return self.pending[-1]
+
+    def _end_burst(self) -> None:
+        burst = self._burst
+        self._burst = None
+        if burst is not None and (text := "".join(burst.texts)):
+            shown = _patched(self._shown, [{"path": burst.target.path, "at": burst.start, "old": "", "new": text}])
+            self._shown = shown
+            self._last_after = shown
+            self._previews.value = shown
+            self._meter.note(shown, burst.size)
+            self.runs.note_burst(text, shown, burst.appended_at)
 
     # Outcomes
 
     def advance(
-        self, confirmed: JSON, decided: int, rejection: dict[str, JSON] | None, patch: list[_Step] | None = None
-    ) -> dict[int, EditRejected]:
-        """Takes a new confirmed value and the outcomes up to `decided`. Returns the rejections by their numbers.
+        self, confirmed: JSON, decided: int, rejection: dict[str, JSON] | None, patch: list[_Step] | None = None,
+        now: float = 0.0,
+    ) -> list[_PendingEdit]:
+        """Takes a new confirmed value and the outcomes up to `decided`. Returns the edits that this has decided.
 
-        `patch` leads to the new value from the previous one, if the caller has it.
+        `patch` leads to the new value from the previous one, if the caller has its exact steps.
         """
-        was_run_held = self._is_run_held
+        shown = self.shown
+        held = _PathSet(self._previews.held if self.runs.ends else ())
         edits = self._take_decided(decided, rejection)
-        rejections = {edit.number: edit.rejection for edit in edits if edit.rejection is not None}
         has_marked = self._mark_followers([edit for edit in edits if edit.rejection is not None or edit.is_contested])
-        shown = self._shown
-        if self._kind in ("counter", "set"):
-            operations = [operation for edit in self.pending for operation in edit.operations]
-            self._shown = _apply(self._kind, self.or_empty(confirmed), operations) if operations else confirmed
-        elif self._kind == "document" and (self.pending or self._run_end is not None):
+        self.runs.note_outcomes(edits, self.pending, now)
+        if self.kind in ("counter", "set"):
+            self._shown = self._with_operations(confirmed)
+        elif self.kind == "document" and (self.pending or self.runs.ends):
             foreign = patch if patch is not None and not edits else self._foreign_steps(edits, confirmed)
             moved = self._move_previews(confirmed, foreign, has_undone=has_marked)
             self._shown = self._previews.shown(shown)
-            if self._run_end is not None:
-                is_exact = moved is not None and not (was_run_held or self._is_run_held)
-                self._run_end = self._run_end.moved(moved or [] if is_exact else self.diff(shown, self._shown))
+            if moved != [] or held:
+                compared = functools.cache(lambda: self.diff(shown, self._shown))
+                self.runs.move(lambda end: compared() if moved is None or held.overlaps(end.held) else moved)
         else:
             self._previews.value = confirmed
             self._shown = self._previews.shown(shown)
         self.confirmed = confirmed
-        return rejections
-
-    @property
-    def _is_run_held(self) -> bool:
-        return self._run_end is not None and self._previews.held.overlaps(self._run_end.held)
+        return edits
 
     def _take_decided(self, decided: int, rejection: dict[str, JSON] | None) -> list[_PendingEdit]:
         edits: list[_PendingEdit] = []
@@ -210,7 +297,8 @@ class _EditLog:
             self._previews.release(edit)
             if rejection is not None and rejection["first"] <= edit.number <= rejection["n"]:
                 edit.rejection = _rejection_of(edit, rejection)
-                edit.rejection._patch = _ReleasedPatch(self._first_before, steps, len(steps), edit.patch)
+                edit.released_patch = _ReleasedPatch(self._first_before, steps, len(steps), edit.patch)
+                edit.rejection._patch = edit.released_patch
             edit.is_decided = True
             if edit.patch and self.pending:
                 steps += edit.patch

@@ -158,6 +158,19 @@ class _EditTooLarge(EditRejected, ValueError):
         return self.detail
 
 
+class StoreError(_PrintableError):
+    """The store of a synchronized copy cannot be opened or saved."""
+
+    def __init__(self, code: str, detail: str) -> None:
+        super().__init__(code, detail)
+        # One of store_locked, store_mismatch, store_too_new, store_damaged and store_failed.
+        self.code = code
+        self.detail = detail
+
+    def _message(self) -> str:
+        return self.detail
+
+
 class NotTheHub(HubError):
     """Something else responded at the hub's address, such as a redirect, a login page or another server.
 

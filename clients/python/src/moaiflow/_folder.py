@@ -50,7 +50,7 @@ class _FolderHub:
         if not os.fspath(folder):
             raise ValueError("the data folder cannot be empty; name a folder")
         self._path = os.path.realpath(os.path.expanduser(folder))
-        self._token = token
+        self.token = token
         self._binary = _find_binary()
         self._checked_at = -math.inf
         self.endpoint = self._open()
@@ -72,8 +72,8 @@ class _FolderHub:
     def _open(self) -> _Endpoint:
         ignored = ("MOAI_FLOW_HUB", "MOAI_FLOW_SWARM")
         environment = {name: value for name, value in os.environ.items() if name not in ignored}
-        if self._token:
-            environment["MOAI_FLOW_TOKEN"] = self._token
+        if self.token:
+            environment["MOAI_FLOW_TOKEN"] = self.token
         try:
             subprocess.run(
                 [self._binary, "open", "--print", "--json", "--data", self._path], env=environment, check=True,

@@ -9,7 +9,10 @@ from collections.abc import Callable
 
 from ._copy_changes import _MAX_LOST_EDITS, CopyChange, _ChangeQueue
 from ._copy_state import _CopyState, _EditRequest, _Effects
+from ._copy_status import CopyStatus
+from ._copy_store import _CopyStore
 from ._errors import EditRejected, HubError, Unreachable, _log
+from ._frozen import _ABSENT
 from ._models import JSON
 from ._operations import _CopyKind
 from ._patches import _is_same
@@ -20,11 +23,17 @@ class _LiveCopy:
     """The part of a copy that the program's calls and the background loops share. The caller locks."""
 
     def __init__(self, agent: str, key: str, kind: _CopyKind, *, is_read_only: bool = False) -> None:
-        self.id = secrets.token_hex(8)
+        self.own_id = secrets.token_hex(8)
         self.agent = agent
         self.key = key
         self.is_read_only = is_read_only
         self.state = _CopyState(key, kind)
+        self.store: _CopyStore | None = None
+        # Whether no stream has opened the copy in this process.
+        self.is_new = True
+        # Unlike `state.is_open`, it stays true while a stored copy changes its ID.
+        self.is_connected = False
+        self._has_tried_creating = False
         # The permanent error that has stopped the copy.
         self.error: Exception | None = None
         # Why the latest attempt to connect has failed, until the copy is first opened.
@@ -40,28 +49,62 @@ class _LiveCopy:
         self.rejections = _RejectionRouter()
 
     @property
-    def is_new(self) -> bool:
-        return self.state.edits.cursor is None
+    def id(self) -> str:
+        return self.state.earlier_ids[0].id if self.state.earlier_ids else self.own_id
 
-    def receive_update(self, update: dict[str, JSON]) -> None:
-        shown, confirmed = self.state.edits.value, self.state.edits.confirmed
-        self._report(self.state.receive_update(update), shown, confirmed, update.get("agent_id"))
+    @property
+    def must_create_key(self) -> bool:
+        """Whether the confirmed value is only the initial value of a stored copy."""
+        edits = self.state.edits
+        return edits.cursor is None and edits.confirmed is not _ABSENT and not self._has_tried_creating
 
-    def receive_error(self, request: _EditRequest, error: HubError | Unreachable) -> bool:
+    def status(self) -> CopyStatus:
+        edits = self.state.edits
+        if self.store is None:
+            return CopyStatus(self.is_connected, len(edits.pending), 0, self.error)
+        unsaved = edits.newest - self.store.recorder.saved_edit
+        return CopyStatus(self.is_connected, len(edits.pending), unsaved, self.error or self.store.error)
+
+    def note_creation(self, cursor: str | None) -> None:
+        """`cursor` is that of the write, or None if the key was not created."""
+        self._has_tried_creating = True
+        if cursor is not None:
+            # The edits have seen the initial value. As concurrent ones, they could not remove or replace its parts.
+            self.state.edits.rebase_on_creation(cursor)
+            self._save(_Effects())
+
+    def note_edit(self) -> None:
+        if self.store is not None:
+            self.store.note_change()
+        self.notify()
+
+    def disconnect(self) -> None:
+        self.is_connected = False
+        self.state.disconnect()
+        self.notify()
+
+    def receive_update(self, update: dict[str, JSON], now: float = 0.0) -> None:
+        shown = self.state.edits.value
+        confirmed = self.state.edits.confirmed
+        effects = self.state.receive_update(update, now)
+        self.is_new = False
+        self.is_connected = self.is_connected or self.state.is_open
+        self._report(effects, shown, confirmed, update.get("agent_id"))
+
+    def receive_error(self, request: _EditRequest, error: HubError | Unreachable, now: float) -> bool:
         """Returns whether the copy can continue without a backoff."""
         shown = self.state.edits.value
-        effects = self.state.receive_error(request, error)
+        effects = self.state.receive_error(request, error, now)
         if effects is not None:
             self._report(effects, shown, self.state.edits.confirmed, self.agent)
         return effects is not None
 
     def end(self, error: Exception | None) -> None:
-        if error is not None and not self.is_new:
+        if error is not None and (self.store is not None or not self.is_new):
             _log.warning("the copy of %s has stopped: %s", self.key, error)
         self.error = error
         self.has_ended = True
-        self.state.disconnect()
-        self.notify()
+        self.disconnect()
 
     def notify(self) -> None:
         for watcher in list(self.watchers):
@@ -71,14 +114,20 @@ class _LiveCopy:
         """Returns the rejections that no caller has learned of, as one error."""
         return self.rejections.take_all()
 
+    def _save(self, effects: _Effects) -> None:
+        if self.store is not None:
+            self.store.recorder.note(effects)
+            self.store.note_change()
+
     def _report(self, effects: _Effects, shown: JSON, confirmed: JSON, agent: str | None) -> None:
         """`shown` and `confirmed` are the values before the effects."""
+        self._save(effects)
         first_rejection = next(iter(effects.rejections.values()), None)
         if first_rejection is not None:
             count = len(effects.rejections)
             edits_name = "an edit" if count == 1 else f"{count} edits"
             _log.warning("the hub rejected %s of %s: %s", edits_name, self.key, first_rejection)
-        self.rejections.receive(self.state.edits.decided, effects.rejections)
+        self.rejections.receive([edit.number for edit in effects.decided], effects.rejections)
         for loss in effects.lost:
             _log.warning("an edit of %s was lost: %s", self.key, loss["detail"])
             self.lost.append(loss)
@@ -86,7 +135,7 @@ class _LiveCopy:
         has_news = effects.patch or effects.lost or effects.rejections or effects.combined
         if self.queues and (has_news or not _is_same(shown, edits.value)):
             change = CopyChange(
-                agent, effects.has_decided, effects.patch, edits.cursor or "", effects.lost, first_rejection,
+                agent, bool(effects.decided), effects.patch, edits.cursor or "", effects.lost, first_rejection,
                 effects.combined)
             for changes in self.queues:
                 changes.put(change, confirmed, edits.confirmed)

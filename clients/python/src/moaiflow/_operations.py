@@ -21,11 +21,15 @@ _EMPTY_VALUES: dict[_CopyKind, JSON] = {
 _VALUE_CLASSES: dict[_CopyKind, type] = {"counter": int, "set": list, "map": dict}
 
 
+def _check_value_class(kind: _CopyKind, value: JSON) -> None:
+    if kind in _VALUE_CLASSES and (not isinstance(value, _VALUE_CLASSES[kind]) or isinstance(value, bool)):
+        actual = next(each for each in type(value).__mro__ if each.__module__ == "builtins")
+        raise TypeError(f"the value of a {kind} must be {_VALUE_CLASSES[kind].__name__}, not {actual.__name__}")
+
+
 def _difference(kind: _CopyKind, before: JSON, after: JSON) -> list[Operation]:
     """Raises TypeError or ValueError if the hub could not accept the edit."""
-    if kind != "register" and (not isinstance(after, _VALUE_CLASSES[kind]) or isinstance(after, bool)):
-        actual = next(each for each in type(after).__mro__ if each.__module__ == "builtins")
-        raise TypeError(f"the value of a {kind} must be {_VALUE_CLASSES[kind].__name__}, not {actual.__name__}")
+    _check_value_class(kind, after)
     operations: list[Operation] = []
     if kind == "set":
         old = _by_identity(before)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import operator
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -10,7 +11,8 @@ from typing import Any
 
 from ._frozen import _ABSENT, _freeze, _FrozenDict, _FrozenList, _sort_fields
 from ._models import JSON
-from ._text_steps import _is_long_or_multiline, _line_step, _splice_text, _text_difference
+from ._text_diff import _enclosing_step, _text_differences
+from ._text_steps import _is_long_or_multiline, _line_step, _splice_text
 
 _Step = dict[str, JSON]
 
@@ -60,16 +62,17 @@ def _changed_names(old: dict[str, JSON], new: dict[str, JSON]) -> list[str]:
 def _diff(old: JSON, new: JSON, is_typed: Callable[[str], bool] | None = None, path: str = "") -> list[_Step]:
     """Its cost depends on the containers that are not shared, and not on the size of the values.
 
-    `is_typed` tells whether the string at a path is a typed text.
+    `is_typed` tells whether the string at a path is a typed text. Without it, a text gets only one enclosing step.
     """
     if old is new:
         return []
     if isinstance(old, str) and isinstance(new, str):
         if old == new:
             return []
-        is_typed_text = is_typed is not None and is_typed(path)
-        if is_typed_text or _is_long_or_multiline(old):
-            return [_text_difference(path, old, new, is_typed=is_typed_text)]
+        if is_typed is not None and (is_typed(path) or _is_long_or_multiline(old)):
+            return _text_differences(path, old, new, is_typed=is_typed(path))
+        if _is_long_or_multiline(old):
+            return [_enclosing_step(path, old, new)]
     elif isinstance(old, dict) and isinstance(new, dict):
         steps = []
         # The order of code points is that of UTF-8 bytes.
@@ -148,6 +151,21 @@ def _released_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
     return frozen
 
 
+def _joined_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
+    """Joins the consecutive steps of each text into one, so that a program sees no intermediate text."""
+    if len(patch) < 2:
+        return patch
+    patcher = _Patcher(value)
+    joined = []
+    for path, group in itertools.groupby(patch, lambda step: step["path"] if "at" in step else None):
+        steps = list(group)
+        old = "" if path is None else patcher.text_at(path).decode()
+        for step in steps:
+            patcher.apply(step)
+        joined += steps if path is None else [_enclosing_step(path, old, patcher.text_at(path).decode())]
+    return joined
+
+
 @dataclass(eq=False)
 class _ReleasedPatch:
     """Converts a patch on demand, because each key of a rejected run would otherwise hold its line twice."""
@@ -159,7 +177,8 @@ class _ReleasedPatch:
     patch: list[_Step]
 
     def __call__(self) -> list[_Step]:
-        return _released_patch(_patched(self.value, self.steps[:self.count]), self.patch)
+        value = _patched(self.value, self.steps[:self.count])
+        return _released_patch(value, _joined_patch(value, self.patch))
 
     def __reduce__(self) -> tuple[Any, ...]:
         return list, (self(),)

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from ._errors import EditRejected
 from ._held_paths import _HeldPath
 from ._models import JSON
 from ._moves import _moved_patch
-from ._patches import _Step
+from ._patches import _ReleasedPatch, _Step
 from ._text_steps import _utf8_length
 from .types import Operation
 
@@ -20,6 +21,7 @@ class _RunEnd:
     path: str
     offset: int
     held: frozenset[_HeldPath]
+    is_contested: bool = False
 
     def is_continued_by(self, patch: list[_Step]) -> bool:
         step = patch[0]
@@ -27,8 +29,9 @@ class _RunEnd:
             step["at"] == self.offset or step["at"] + _utf8_length(step["old"]) == self.offset)
 
     def moved(self, patch: list[_Step]) -> _RunEnd | None:
-        moved = _moved_patch([{"path": self.path, "at": self.offset, "old": "", "new": "", "continues": True}], patch)
-        return None if moved is None else _RunEnd(moved[0]["path"], moved[0]["at"], self.held)
+        key = {"path": self.path, "at": self.offset, "old": "", "new": " ", "continues": True}
+        moved = _moved_patch([key | {"contested": self.is_contested}], patch)
+        return None if moved is None else _RunEnd(moved[0]["path"], moved[0]["at"], self.held, self.is_contested)
 
 
 @dataclass(eq=False, slots=True)
@@ -60,10 +63,28 @@ class _PendingEdit:
     # The patch as it applies after the confirmed value and the earlier previews.
     preview: list[_Step] | None = None
     has_numeric_strings: bool = False
-    # Names the numeric strings, if the edit also changes a text that looks like one.
+    # Names the text of an append, or the numeric strings if the edit also changes a text that looks like one.
     rules: dict[str, str] | None = None
     continues_run: bool = False
     is_contested: bool = False
     follows_rejected: bool = False
     is_decided: bool = False
     rejection: EditRejected | None = None
+    # Set with the rejection.
+    released_patch: _ReleasedPatch | None = None
+
+    def inherit_contest(self) -> None:
+        """Takes the mark of the shared removal before it, if it continues that run."""
+        if self.preview is not None and self.preview[0].get("continues"):
+            self.preview = [self.preview[0] | {"contested": True}]
+
+
+def _chained_groups(edits: Iterable[_PendingEdit]) -> list[list[_PendingEdit]]:
+    """Groups the patch edits that each began with the result of the previous one, and are all marked or unmarked."""
+    groups: list[list[_PendingEdit]] = []
+    for edit in edits:
+        if groups and not edit.lead and edit.follows_rejected == groups[-1][0].follows_rejected:
+            groups[-1].append(edit)
+        elif edit.patch:
+            groups.append([edit])
+    return groups

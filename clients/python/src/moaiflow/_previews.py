@@ -41,6 +41,16 @@ class _Previews:
                 return
         self.held.add(edit.paths)
 
+    def restore(self, edits: list[_PendingEdit], foreign: list[_Step] | None, policy: _CopyPolicy) -> None:
+        """Adds a chained group from a store. `foreign` leads from its start to `value`, if it can have previews."""
+        for edit in edits:
+            if foreign is None or edit.is_contested or self.held.overlaps(edit.paths):
+                self.held.add(edit.paths)
+            else:
+                edit.preview = edit.patch
+        self.move(edits, foreign or [], policy)
+        self.rebuild(self.value, edits)
+
     def release(self, edit: _PendingEdit) -> None:
         """Lets go of the paths of an edit that is decided or about to be marked."""
         if edit.preview is None and not edit.follows_rejected:
@@ -60,19 +70,21 @@ class _Previews:
                 if moves > _MAX_MOVES:
                     self.drop(edits)
                     return None
-                moved.append(self._move_step(edits, step, policy))
+                if rest := self._move_step(edits, step, policy):
+                    moved.append(rest)
             else:
                 moved.append(step)
         return moved if all(edit.preview is not None for edit in edits) else None
 
-    def _move_step(self, edits: list[_PendingEdit], foreign: _Step, policy: _CopyPolicy) -> _Step:
+    def _move_step(self, edits: list[_PendingEdit], foreign: _Step | None, policy: _CopyPolicy) -> _Step | None:
         lost = _PathSet()
         for edit in edits:
             if edit.preview is None:
                 continue
             if not lost.overlaps(edit.paths):
                 try:
-                    edit.preview, foreign = _move_past(edit.preview, foreign)
+                    if foreign is not None:
+                        edit.preview, foreign = _move_past(edit.preview, foreign)
                     continue
                 except _Collision as collision:
                     text = collision.contested_text

@@ -62,7 +62,6 @@ class _RejectionRouter:
     def __init__(self) -> None:
         self._authors: weakref.WeakKeyDictionary[_Caller, _Author] = weakref.WeakKeyDictionary()
         self._pending: dict[int, _Author] = {}
-        self._decided = 0
         # The authors that have unreported rejections.
         self._rejected: set[_Author] = set()
         # The rejections of authors that have left, by whether `EditOutcome.wait` had raised them.
@@ -75,15 +74,14 @@ class _RejectionRouter:
     def expect(self, number: int, author: _Author) -> None:
         self._pending[number] = author
 
-    def receive(self, decided: int, rejections: dict[int, EditRejected]) -> None:
-        """Takes the outcomes of the edits up to the number `decided`."""
-        for number in range(self._decided + 1, decided + 1):
+    def receive(self, decided: list[int], rejections: dict[int, EditRejected]) -> None:
+        """Takes the outcomes of the edits with the numbers `decided`."""
+        for number in decided:
             author = self._pending.pop(number, None)
             if number in rejections:
                 kept = self._abandoned if author is None else author.unreported
                 kept.add(_Rejections(1, {number: rejections[number]}))
                 self._rejected.update([author] if author else [])
-        self._decided = decided
         if rejections:
             self._forget_authors_that_left()
 

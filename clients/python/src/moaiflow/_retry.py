@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from ._endpoint import _Endpoint
 from ._errors import HubError, NotTheHub, Unreachable
 from ._signals import _is_from_signal_handler
+from ._token_source import _TokenUnavailable
 from ._waits import _EXIT_TIMEOUT
 
 # The errors that a transport raises when a connection or a response is broken.
@@ -76,6 +77,8 @@ class _AttemptFailed(Exception):
             parts.append("the write may have been applied, so check before you repeat it")
         if self.is_permanent:
             parts.append("check that the certificate is valid for this host, and use https:// only with a TLS proxy")
+        elif isinstance(error, _TokenUnavailable):
+            parts.append("check the function that you passed as token=")
         elif isinstance(error, TimeoutError) and not self.had_no_effect:
             parts.append(f"to wait longer than {timeout:g} s for a response, pass timeout= to the client")
         elif not isinstance(error, HubError) or isinstance(error, NotTheHub):

@@ -11,15 +11,17 @@ from typing import TYPE_CHECKING, Any
 
 from .._consistency import _Consistency
 from .._encoding import _encode_json, _query_string
-from .._endpoint import _PROBE_TIMEOUT, _clean_token, _default_endpoints, _Endpoint, _parse_endpoints
+from .._endpoint import _PROBE_TIMEOUT, _default_endpoints, _Endpoint, _parse_endpoints
 from .._errors import HubError, WaitEnded
 from .._folder import _FolderHub
 from .._models import JSON, _ConsistencyLevel
 from .._release import _IDENTITY_HEADERS
 from .._responses import _Head, _Response
 from .._retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
+from .._token_source import _TokenSource
 from .._waits import _LongPoll, _Waits
-from .concurrency import _AsyncRuntime
+from .concurrency import _AsyncRuntime, _AsyncTokenFunction
+from .credentials import _credential_from
 
 if TYPE_CHECKING:
     from .transport import _AsyncDownload
@@ -33,7 +35,7 @@ class _AsyncClient:
     """The configuration of a client, and the request methods on which its API is built."""
 
     def __init__(
-        self, url: str | None = None, *, token: str | None = None, timeout: float = 30.0,
+        self, url: str | None = None, *, token: str | _AsyncTokenFunction | None = None, timeout: float = 30.0,
         patience: float = 30.0, consistency: _ConsistencyLevel = "session",
     ) -> None:
         self._consistency = _Consistency(consistency)
@@ -41,7 +43,7 @@ class _AsyncClient:
         # The hub that gets the next request.
         self._endpoint = self._endpoints[0]
         self._folder: _FolderHub | None = None
-        self._token = _clean_token(token)
+        self._tokens = _TokenSource(token)
         # Seconds that a hub may be silent, in addition to a request's `wait_ms`.
         self.timeout = timeout
         # Seconds for which a request is retried, counted from its first failure.
@@ -156,6 +158,8 @@ class _AsyncClient:
             return False
         error = failure.error
         if not isinstance(error, HubError) or error.code in ("misdirected", "not_the_hub"):
+            if credential := self._tokens.current:
+                folder.token = credential.token
             await self._runtime.run_blocking(functools.partial(folder.refresh, failed, time.monotonic()))
         self._endpoint = folder.endpoint
         return True
@@ -174,7 +178,12 @@ class _AsyncClient:
     ) -> dict[str, JSON]:
         """Sends a request once. Raises HubError if the hub rejects it, and _AttemptFailed for any other failure."""
         try:
-            response = await self._exchange(method, path, data, headers, endpoint, timeout, waits, reuse)
+            for is_repeated in (False, True):
+                credential = await _credential_from(self._tokens, min(timeout, self.timeout), waits)
+                response = await self._exchange(
+                    method, path, data, headers | credential.headers, endpoint, timeout, waits, reuse)
+                if response.head.status != 401 or is_repeated or not self._tokens.discard(credential):
+                    break
         except _TRANSPORT_ERRORS as error:
             raise _AttemptFailed(error) from error
         return response.result(method, endpoint.url, path, has)
@@ -195,10 +204,17 @@ class _AsyncClient:
         waits: _Waits | None = None,
     ) -> _AsyncDownload:
         """Sends a request once, and returns a response of `content_type` that the caller must read and close."""
+        waits = waits or self._runtime.waits
+        headers = headers | self._common_headers(endpoint, method, path)
         try:
-            download = await self._runtime.transport.open(
-                endpoint, method, path, headers | self._common_headers(endpoint, method, path), timeout=timeout,
-                connect_timeout=self._connect_timeout(timeout), waits=waits or self._runtime.waits)
+            for is_repeated in (False, True):
+                credential = await _credential_from(self._tokens, self.timeout, waits)
+                download = await self._runtime.transport.open(
+                    endpoint, method, path, headers | credential.headers, timeout=timeout,
+                    connect_timeout=self._connect_timeout(timeout), waits=waits)
+                if download.head.status != 401 or is_repeated or not self._tokens.discard(credential):
+                    break
+                download.close()
             head = download.head
             self._record(path, head)
             if head.status == 200 and head.content_type == content_type and head.is_decodable:
@@ -220,8 +236,6 @@ class _AsyncClient:
         headers = _IDENTITY_HEADERS | self._consistency.headers(method, path)
         if endpoint.hub_id:
             headers["Moai-Hub"] = endpoint.hub_id
-        if self._token:
-            headers["Authorization"] = f"Bearer {self._token}"
         return headers
 
     def _record(self, path: str, head: _Head) -> None:

@@ -19,6 +19,7 @@ from .._watchdog import _Watchdog
 from .transport import _AsyncTransport
 
 _T = TypeVar("_T")
+_AsyncTokenFunction = Callable[[], str | Awaitable[str]]
 
 # Seconds that `close` waits for cancelled calls to return what they acquired.
 _CLOSE_TIMEOUT = 5.0
@@ -44,6 +45,28 @@ class _AsyncRuntime:
     def current_loop() -> object:
         """Identifies the event loop in which `background` would start a task."""
         return asyncio.get_running_loop()
+
+    @staticmethod
+    def call_in(loop: Any, function: Callable[[], object]) -> None:
+        """Calls `function` in a result of `current_loop`. Any thread may call this."""
+        if asyncio._get_running_loop() is loop:
+            function()
+        else:
+            with contextlib.suppress(RuntimeError):  # The loop is closed.
+                loop.call_soon_threadsafe(function)
+
+    @staticmethod
+    def for_thread(function: Callable[[], object], timeout: float) -> Callable[[], object]:
+        """Prepares a user's function for another thread. If its result is awaitable, this loop awaits it."""
+        loop = asyncio.get_running_loop()
+
+        def call() -> object:
+            result = function()
+            if not inspect.isawaitable(result):
+                return result
+            return asyncio.run_coroutine_threadsafe(asyncio.wait_for(result, timeout), loop).result(2 * timeout)
+
+        return call
 
     async def close(self) -> None:
         self.waits.end()

@@ -6,16 +6,16 @@ import contextlib
 import functools
 import threading
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from .._errors import Unreachable
+from .._errors import StoreError, Unreachable
 from .._waits import _EXIT_TIMEOUT
 from .copy_callbacks import _AsyncDispatcher
 from .copy_link import _AsyncCopyLink
 from .streams import _AsyncStreamingClient
 
 if TYPE_CHECKING:
-    from .copies import AsyncSynchronizedCopy
+    from .copy_lifecycle import _AsyncCopyLifecycle
 
 
 class _AsyncCopyRegistry:
@@ -26,7 +26,7 @@ class _AsyncCopyRegistry:
         self._client = client
         self._runtime = client._runtime
         # The loop of each copy.
-        self._copies: dict[AsyncSynchronizedCopy[Any], object] = {}
+        self._copies: dict[_AsyncCopyLifecycle, object] = {}
         self._links: dict[tuple[object, str], _AsyncCopyLink] = {}
         self._dispatchers: dict[object, _AsyncDispatcher] = {}
         self._cancel_exit_handler: Callable[[], object] | None = None
@@ -35,7 +35,7 @@ class _AsyncCopyRegistry:
     def of(client: _AsyncStreamingClient) -> _AsyncCopyRegistry:
         return client._runtime.attachment(_AsyncCopyRegistry, functools.partial(_AsyncCopyRegistry, client))
 
-    def add(self, copy: AsyncSynchronizedCopy[Any], swarm: str) -> tuple[_AsyncCopyLink, _AsyncDispatcher]:
+    def add(self, copy: _AsyncCopyLifecycle, swarm: str) -> tuple[_AsyncCopyLink, _AsyncDispatcher]:
         # Unlike atexit, this also runs when a multiprocessing child ends. The import is slow.
         from multiprocessing.util import Finalize
 
@@ -56,7 +56,7 @@ class _AsyncCopyRegistry:
                 self._dispatchers[loop] = _AsyncDispatcher(self._runtime, self.lock)
             return link, self._dispatchers[loop]
 
-    def forget(self, copy: AsyncSynchronizedCopy[Any]) -> None:
+    def forget(self, copy: _AsyncCopyLifecycle) -> None:
         with self.lock:
             loop = self._copies.pop(copy, None)
             self._links = {key: link for key, link in self._links.items() if not link.has_stopped}
@@ -80,26 +80,33 @@ class _AsyncCopyRegistry:
             copy._abandon()
 
 
-async def _close_copies(copies: Sequence[AsyncSynchronizedCopy[Any]]) -> None:
+async def _close_copies(copies: Sequence[_AsyncCopyLifecycle]) -> None:
     """Closes copies, and raises the first error. It waits only once for a hub that is down."""
     errors: list[Exception] = []
     is_slow = False
+    is_down = False
     try:
         for copy in copies:
-            is_down = any(isinstance(error, Unreachable) for error in errors)
             # If the hub has all edits of a copy, an outage is neither worth a long wait nor an error.
             has_edits = copy._stop_editing()
             patience = copy._patience if has_edits else min(copy._patience, 0 if is_slow else _EXIT_TIMEOUT)
             try:
-                await copy._synchronize(0 if is_down else patience)
+                await copy._synchronize(0 if is_down else patience, may_stay_offline=copy._store is not None)
             except Exception as error:  # noqa: BLE001, because it is raised below
                 is_slow = is_slow or isinstance(error, Unreachable)
                 if copy._edits.pending and not copy._has_stopped:
-                    errors.append(error)
+                    is_down = is_down or isinstance(error, Unreachable)
+                    if copy._store is None:
+                        errors.append(error)
             if rejection := copy._take_rejection():
                 errors.append(rejection)
         for copy in copies:
             copy._stop()
+        for copy in copies:
+            try:
+                await copy._close_store()
+            except StoreError as error:
+                errors.insert(0, error)
         # The wait is short, because the hub also lets a copy expire.
         for copy in copies:
             if not await copy._wait_for_release(_EXIT_TIMEOUT if is_slow else 5 * _EXIT_TIMEOUT):

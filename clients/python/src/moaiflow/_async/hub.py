@@ -10,17 +10,19 @@ from typing import IO, overload
 
 from .._documents import _SameChange, _Side, _unless_omitted
 from .._encoding import _idempotency_key, _quote, _without_none
-from .._endpoint import _clean_token
-from .._errors import HubError
+from .._errors import HubError, Unreachable
 from .._folder import _FolderHub
 from .._merge_rules import _Format
 from .._models import _OMITTED, JSON
 from .._older_hubs import _for_older_hub, _needing_documents
+from .._retry import _AttemptFailed
 from .._stored_values import _stored_write
+from .._token_source import _TokenSource
 from .._versions import Resolution, StateVersion, _version_fields
 from ..types import CreatedToken, MergeOutcome, ResolvedVersion, Role, Settings, Strategy, SwarmStatus, Token
-from .concurrency import _AsyncRuntime
+from .concurrency import _AsyncRuntime, _AsyncTokenFunction
 from .copy_registry import _AsyncCopyRegistry
+from .credentials import _credential_from
 from .streams import _AsyncStreamingClient
 from .swarm import AsyncSwarm
 
@@ -32,6 +34,9 @@ class AsyncHub(_AsyncStreamingClient):
 
     For a cluster, separate the URLs with commas. If one hub does not respond, the client fails over to the next.
 
+    `token` is an access token, or a function that returns one. The client calls the function for its first request, and
+    again whenever the hub refuses the token. With asyncio, it can be a coroutine function.
+
     `timeout` is the number of seconds that a hub may be silent, in addition to a call's `wait_ms`. `patience` is the
     number of seconds for which a failed request is retried.
 
@@ -42,7 +47,8 @@ class AsyncHub(_AsyncStreamingClient):
 
     @classmethod
     async def open(
-        cls, folder: str | os.PathLike[str], *, token: str | None = None, timeout: float = 30.0, patience: float = 30.0
+        cls, folder: str | os.PathLike[str], *, token: str | _AsyncTokenFunction | None = None, timeout: float = 30.0,
+        patience: float = 30.0,
     ) -> AsyncHub:
         """Connects to the hub of a data folder. Creates the folder and starts the hub if necessary.
 
@@ -53,8 +59,14 @@ class AsyncHub(_AsyncStreamingClient):
             FileNotFoundError: There is no binary.
             Unreachable: The hub did not start.
         """
-        found = await _AsyncRuntime.run_blocking(functools.partial(_FolderHub, folder, _clean_token(token)))
+        tokens = _TokenSource(token)
+        try:
+            credential = await _credential_from(tokens, timeout)
+        except _AttemptFailed as failure:
+            raise Unreachable(f"cannot open the hub of {folder}: {failure}") from failure.error
+        found = await _AsyncRuntime.run_blocking(functools.partial(_FolderHub, folder, credential.token))
         hub = cls(found.endpoint.url, token=token, timeout=timeout, patience=patience)
+        hub._tokens = tokens
         hub._folder = found
         hub._endpoint = found.endpoint
         return hub

@@ -4,19 +4,20 @@
 from __future__ import annotations
 
 import contextlib
-import inspect
+import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Sequence
 from typing import TYPE_CHECKING, Literal, cast, overload
 
 from .._changes import PreparedChange, _Check
-from .._drafts import _Value
-from .._encoding import _idempotency_key, _quote, _without_none
+from .._drafts import _Sealer, _Value
+from .._encoding import _encode_json, _idempotency_key, _quote, _without_none
 from .._errors import HubError
+from .._frozen import _ABSENT
 from .._model_edits import _initial_document
-from .._model_types import _ModelClass, _ModelType
+from .._model_types import _ModelClass
 from .._models import _OMITTED, JSON, Batch, Change, Reading, Written
 from .._older_hubs import _needing_copies, _needing_documents, _needing_transactions
-from .._operations import _CopyKind
+from .._operations import _check_value_class, _CopyKind
 from .._stored_values import _stored_value
 from .._typed_writes import _SENT_VALUES
 from ..types import (
@@ -179,32 +180,37 @@ class AsyncStateReader(_AsyncConflictReader):
 
     @overload
     async def copy(
-        self, key: str, type: Literal["counter"], *, initial: int = ..., read_only: bool = ...
+        self, key: str, type: Literal["counter"], *, initial: int = ..., read_only: bool = ...,
+        store: str | os.PathLike[str] | None = ...,
     ) -> AsyncSynchronizedCopy[int]: ...
 
     @overload
     async def copy(
-        self, key: str, type: Literal["set"], *, initial: Collection[JSON] = ..., read_only: bool = ...
+        self, key: str, type: Literal["set"], *, initial: Collection[JSON] = ..., read_only: bool = ...,
+        store: str | os.PathLike[str] | None = ...,
     ) -> AsyncSynchronizedCopy[list[JSON]]: ...
 
     @overload
     async def copy(
-        self, key: str, type: Literal["map"], *, initial: dict[str, JSON] = ..., read_only: bool = ...
+        self, key: str, type: Literal["map"], *, initial: dict[str, JSON] = ..., read_only: bool = ...,
+        store: str | os.PathLike[str] | None = ...,
     ) -> AsyncSynchronizedCopy[dict[str, JSON]]: ...
 
     @overload
     async def copy(
-        self, key: str, type: Literal["document", "register"] = ..., *, initial: JSON = ..., read_only: bool = ...
+        self, key: str, type: Literal["document", "register"] = ..., *, initial: JSON = ..., read_only: bool = ...,
+        store: str | os.PathLike[str] | None = ...,
     ) -> AsyncSynchronizedCopy[JSON]: ...
 
     @overload
     async def copy(
-        self, key: str, type: type[_Value], *, initial: _Value = ..., read_only: bool = ...
+        self, key: str, type: type[_Value], *, initial: _Value = ..., read_only: bool = ...,
+        store: str | os.PathLike[str] | None = ...,
     ) -> AsyncSynchronizedCopy[_Value]: ...
 
     async def copy(
         self, key: str, type: _CopyKind | _ModelClass = "document", *, initial: JSON = _OMITTED,
-        read_only: bool = False,
+        read_only: bool = False, store: str | os.PathLike[str] | None = None,
     ) -> AsyncSynchronizedCopy[JSON]:
         """Opens a synchronized copy of a key. When this returns, the copy has the current value and is listening.
 
@@ -220,16 +226,32 @@ class AsyncStateReader(_AsyncConflictReader):
 
         A copy with `read_only` needs only the right to read, and takes no part in full syncs. The copies of
         `AsyncSwarm.state` are always read-only, because they have no agent.
+
+        With `store`, the copy keeps its value and its edits in that folder, which belongs to this copy alone. It then
+        opens and takes edits without a hub, and this call waits at most 2 s for the current value. It raises
+        `StoreError` if the store is locked, damaged or another copy's.
         """
         swarm = self._swarm
         agent = self.agent if isinstance(self, AsyncState) else None
+        copy: AsyncSynchronizedCopy[JSON] = AsyncSynchronizedCopy(
+            swarm.hub, swarm.name, "" if agent is None else agent, key, type, read_only=read_only or agent is None,
+            store=store)
+        first_value = _ABSENT
         if initial is not _OMITTED:
             if read_only or not isinstance(self, AsyncState):
                 raise ValueError(f"a read-only copy cannot create {key}; pass initial to member.state.copy() instead")
-            await self._create(key, type, initial)
-        copy: AsyncSynchronizedCopy[JSON] = AsyncSynchronizedCopy(
-            swarm.hub, swarm.name, "" if agent is None else agent, key, type, read_only=read_only or agent is None)
-        await copy._open()
+            if copy._model is not None:
+                initial = _initial_document(copy._model, initial)
+            elif type == "set" and isinstance(initial, (set, frozenset)):
+                initial = list(initial)
+            if store is None:
+                await self._create(key, copy.type, initial)
+            else:
+                first_value = _Sealer().seal(initial)
+                _check_value_class(copy.type, first_value)
+                # A value that is not valid Unicode could never be saved.
+                _encode_json(first_value)
+        await copy._open(first_value)
         return copy
 
 
@@ -374,12 +396,8 @@ class AsyncState(AsyncStateReader, _AsyncDocumentWriter):
 
         return await _run_transaction(self._swarm, function, keep, attempts)
 
-    async def _create(self, key: str, kind: _CopyKind | _ModelClass, initial: JSON) -> None:
+    async def _create(self, key: str, kind: _CopyKind, initial: JSON) -> None:
         """Stores the initial value of a copy, unless the key exists."""
-        if inspect.isclass(kind):
-            initial, kind = _initial_document(_ModelType(key, kind), initial), "document"
-        elif kind == "set" and isinstance(initial, (set, frozenset)):
-            initial = list(initial)
         # Most copies find their key, and an agent may be allowed to read a key that it must not write.
         if await self._swarm.state.read(key) is not None:
             return
@@ -387,7 +405,7 @@ class AsyncState(AsyncStateReader, _AsyncDocumentWriter):
             if kind == "document":
                 await self.merge(key, initial, if_revision=0, keep=False)
             else:
-                await self.set(key, initial, type=cast(CRDTType, kind), if_revision=0)
+                await self.set(key, initial, type=kind, if_revision=0)
         except HubError as error:
             if error.code != "condition_failed":
                 raise

@@ -12,15 +12,17 @@ from typing import TYPE_CHECKING, Any
 
 from .._consistency import _Consistency
 from .._encoding import _encode_json, _query_string
-from .._endpoint import _PROBE_TIMEOUT, _clean_token, _default_endpoints, _Endpoint, _parse_endpoints
+from .._endpoint import _PROBE_TIMEOUT, _default_endpoints, _Endpoint, _parse_endpoints
 from .._errors import HubError, WaitEnded
 from .._folder import _FolderHub
 from .._models import JSON, _ConsistencyLevel
 from .._release import _IDENTITY_HEADERS
 from .._responses import _Head, _Response
 from .._retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
+from .._token_source import _TokenSource
 from .._waits import _LongPoll, _Waits
-from .concurrency import _Runtime
+from .concurrency import _Runtime, _TokenFunction
+from .credentials import _credential_from
 
 if TYPE_CHECKING:
     from .transport import _Download
@@ -34,7 +36,7 @@ class _Client:
     """The configuration of a client, and the request methods on which its API is built."""
 
     def __init__(
-        self, url: str | None = None, *, token: str | None = None, timeout: float = 30.0,
+        self, url: str | None = None, *, token: str | _TokenFunction | None = None, timeout: float = 30.0,
         patience: float = 30.0, consistency: _ConsistencyLevel = "session",
     ) -> None:
         self._consistency = _Consistency(consistency)
@@ -42,7 +44,7 @@ class _Client:
         # The hub that gets the next request.
         self._endpoint = self._endpoints[0]
         self._folder: _FolderHub | None = None
-        self._token = _clean_token(token)
+        self._tokens = _TokenSource(token)
         # Seconds that a hub may be silent, in addition to a request's `wait_ms`.
         self.timeout = timeout
         # Seconds for which a request is retried, counted from its first failure.
@@ -157,6 +159,8 @@ class _Client:
             return False
         error = failure.error
         if not isinstance(error, HubError) or error.code in ("misdirected", "not_the_hub"):
+            if credential := self._tokens.current:
+                folder.token = credential.token
             self._runtime.run_blocking(functools.partial(folder.refresh, failed, time.monotonic()))
         self._endpoint = folder.endpoint
         return True
@@ -175,7 +179,12 @@ class _Client:
     ) -> dict[str, JSON]:
         """Sends a request once. Raises HubError if the hub rejects it, and _AttemptFailed for any other failure."""
         try:
-            response = self._exchange(method, path, data, headers, endpoint, timeout, waits, reuse)
+            for is_repeated in (False, True):
+                credential = _credential_from(self._tokens, min(timeout, self.timeout), waits)
+                response = self._exchange(
+                    method, path, data, headers | credential.headers, endpoint, timeout, waits, reuse)
+                if response.head.status != 401 or is_repeated or not self._tokens.discard(credential):
+                    break
         except _TRANSPORT_ERRORS as error:
             raise _AttemptFailed(error) from error
         return response.result(method, endpoint.url, path, has)
@@ -196,10 +205,17 @@ class _Client:
         waits: _Waits | None = None,
     ) -> _Download:
         """Sends a request once, and returns a response of `content_type` that the caller must read and close."""
+        waits = waits or self._runtime.waits
+        headers = headers | self._common_headers(endpoint, method, path)
         try:
-            download = self._runtime.transport.open(
-                endpoint, method, path, headers | self._common_headers(endpoint, method, path), timeout=timeout,
-                connect_timeout=self._connect_timeout(timeout), waits=waits or self._runtime.waits)
+            for is_repeated in (False, True):
+                credential = _credential_from(self._tokens, self.timeout, waits)
+                download = self._runtime.transport.open(
+                    endpoint, method, path, headers | credential.headers, timeout=timeout,
+                    connect_timeout=self._connect_timeout(timeout), waits=waits)
+                if download.head.status != 401 or is_repeated or not self._tokens.discard(credential):
+                    break
+                download.close()
             head = download.head
             self._record(path, head)
             if head.status == 200 and head.content_type == content_type and head.is_decodable:
@@ -221,8 +237,6 @@ class _Client:
         headers = _IDENTITY_HEADERS | self._consistency.headers(method, path)
         if endpoint.hub_id:
             headers["Moai-Hub"] = endpoint.hub_id
-        if self._token:
-            headers["Authorization"] = f"Bearer {self._token}"
         return headers
 
     def _record(self, path: str, head: _Head) -> None:

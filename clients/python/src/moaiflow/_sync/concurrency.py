@@ -20,6 +20,7 @@ from .._waits import _EXIT_TIMEOUT, _Waits
 from .transport import _Transport
 
 _T = TypeVar("_T")
+_TokenFunction = Callable[[], str]
 
 
 class _Runtime:
@@ -43,6 +44,17 @@ class _Runtime:
     def current_loop() -> object:
         """Returns None, because threads belong to no event loop."""
         return None
+
+    @staticmethod
+    def call_in(loop: Any, function: Callable[[], object]) -> None:
+        function()
+
+    @staticmethod
+    def for_thread(function: Callable[[], object], timeout: float) -> Callable[[], object]:
+        """Prepares a user's function for another thread."""
+        if inspect.iscoroutinefunction(function):
+            raise TypeError(f"{function!r} is an async function; use AsyncHub to run it")
+        return function
 
     def close(self) -> None:
         self.transport.close()

@@ -13,40 +13,40 @@ from typing import TYPE_CHECKING, Generic, cast, get_args
 
 from .._callers import _Caller
 from .._copy_changes import CopyChange, _ChangeQueue
+from .._copy_status import CopyStatus, RefusedEdit, UnsentEdits, _StatusQueue
 from .._drafts import Draft, _Sealer, _Value
 from .._edit_outcomes import EditOutcome
 from .._encoding import _encode_json
-from .._endpoint import _PROBE_TIMEOUT
-from .._errors import EditRejected, Unreachable, _log
 from .._frozen import _READ_ONLY
 from .._live_copy import _LiveCopy
 from .._model_edits import _TypedDraft
 from .._model_types import _ModelClass, _ModelType
 from .._models import JSON
 from .._operations import _CopyKind
-from .._patches import _patched, _Step, _value_at
+from .._patches import _patched, _value_at
 from .._pending_edits import _OpenDraft, _PendingEdit
 from .._quantities import _QuantityChanges
-from .._rejections import _Author
+from .._store_records import _MAX_REFUSED_EDITS
 from .._text_steps import _text_step
-from .._waits import _EXIT_TIMEOUT, _Waits
-from .concurrency import _Executor, _Inbox
-from .copy_registry import _CopyRegistry, _close_copies
+from .concurrency import _Executor
+from .copy_lifecycle import _CopyLifecycle
+from .copy_registry import _close_copies
 from .streams import _StreamingClient
 
 _DRAFT_TIMEOUT = 30
 
 
-class SynchronizedCopy(Generic[_Value]):
+class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
     """A local copy of one key, which follows its changes and takes part in full syncs. Get it from `State.copy`.
 
     Each edit counts exactly once, even across disconnects and hub restarts. Any thread can read and edit the copy.
-    After a permanent error, such as a deleted swarm, `value`, `edit` and `flush` raise that error.
+    After a permanent error, such as a deleted swarm, `edit` and `flush` raise that error. So does `value`, unless the
+    copy has unsent edits, a store or a token function.
     """
 
     def __init__(
         self, client: _StreamingClient, swarm: str, agent: str, key: str, type: _CopyKind | _ModelClass, *,
-        read_only: bool = False,
+        read_only: bool = False, store: str | os.PathLike[str] | None = None,
     ) -> None:
         self._model = _ModelType(key, type) if inspect.isclass(type) else None
         kind = "document" if self._model else cast(_CopyKind, type)
@@ -58,19 +58,10 @@ class SynchronizedCopy(Generic[_Value]):
             raise ValueError('a stale read could hide a copy\'s own edits; use a client with consistency="session"')
         # A request that cannot be encoded would stop the client's other copies.
         _encode_json([agent, key])
-        self.key = key
+        super().__init__(client, swarm, _LiveCopy(agent, key, kind, is_read_only=read_only), store)
         self.type: _CopyKind = kind
-        self._client = client
-        self._process = os.getpid()
-        self._live = _LiveCopy(agent, key, kind, is_read_only=read_only)
-        self._edits = self._live.state.edits
-        self._is_closing = False
-        self._has_stopped = False
         # Held for a whole `edit` block, so that each thread starts from the edits of the others.
         self._draft_lock = threading.RLock()
-        self._registry = _CopyRegistry.of(client)
-        self._lock = self._registry.lock
-        self._link, self._dispatcher = self._registry.add(self, swarm)
 
     def __enter__(self) -> SynchronizedCopy[_Value]:
         return self
@@ -99,9 +90,30 @@ class SynchronizedCopy(Generic[_Value]):
         A typed copy returns a new instance each time, and changing that instance has no effect. It raises
         `InvalidDocument` while the value does not fit the type.
         """
-        self._check_error()
-        value: _Value = self._model.read(self._edits.value) if self._model else self._edits.value
+        self._check_process()
+        if not (self._edits.pending or self._store or self._client._tokens.function):
+            self._check_error()
+        value: _Value = self._model.read(self._shown) if self._model else self._shown
         return value
+
+    @property
+    def _shown(self) -> JSON:
+        with self._reading():
+            return self._edits.value
+
+    @property
+    def status(self) -> CopyStatus:
+        """Whether the copy is connected, how many edits wait, and why it has stopped or cannot save."""
+        with self._reading():
+            return self._live.status()
+
+    @property
+    def unsent_edits(self) -> UnsentEdits | None:
+        """The edits that the hub has not decided. You can also read them after the copy has stopped or closed."""
+        edits = self._edits
+        with self._reading():
+            count = len(edits.pending)
+            return UnsentEdits(count, edits.value, edits.or_empty(edits.confirmed)) if count else None
 
     @property
     def is_read_only(self) -> bool:
@@ -136,12 +148,12 @@ class SynchronizedCopy(Generic[_Value]):
                 after = sealer.seal(edited)
                 quantities = sealer.quantities | draft._quantities()
                 changes = _QuantityChanges(before, after, quantities) if quantities else None
-                draft._outcome = self._record(opened, after, quantities=changes)
+                draft._outcome = self._record_draft(opened, after, changes)
                 # Released programs may reuse parts of the other kinds' drafts.
                 if self.type == "document":
                     sealer.close_containers()
             finally:
-                draft._close(self._edits.value)
+                draft._close(self._shown)
         finally:
             self._end_draft(opened)
 
@@ -150,8 +162,7 @@ class SynchronizedCopy(Generic[_Value]):
 
         Unlike `edit`, it tells the hub exactly where a repeated letter was typed. Use it for the keys of an editor.
         """
-        if self.type != "document":
-            raise TypeError(f"only a document has texts, but {self.key} is open as a {self.type}; use edit()")
+        self._check_has_texts()
         if not (type(text) is str and type(start) is int and type(end) is int):
             raise TypeError(f"replace_text needs two integers and a string, not {start!r}, {end!r} and {text!r}")
         opened = self._begin_draft()
@@ -167,17 +178,49 @@ class SynchronizedCopy(Generic[_Value]):
             after = _patched(opened.before, [step])
             if self._model:
                 self._model.read(after)
-            return self._record(opened, after, step)
+            with self._lock:
+                self._check_can_record()
+                return self._announce(self._live.state.texts.replace(opened, after, step, time.monotonic()))
         finally:
             self._end_draft(opened)
 
-    def _begin_draft(self) -> _OpenDraft:
+    def append_text(self, path: str, text: str, new_run: bool = False) -> EditOutcome:
+        """Appends to a document's string at a path such as "/messages/id=7/text". An absent or null field is created.
+
+        Appends within 10 s of each other stay in one piece, even if another agent appends meanwhile. With `new_run`,
+        the text goes to the very end instead. A typed copy does not convert or validate anything for this call, so
+        `path` has the stored names of the fields.
+
+        Raises:
+            ValueError: The item or parent is missing, the value is not a string, or the document would be too large.
+        """
+        self._check_has_texts()
+        if not (isinstance(path, str) and isinstance(text, str)):
+            raise TypeError(f"append_text needs two strings, not {path!r} and {text!r}")
+        self._take_draft_lock()
+        try:
+            with self._lock:
+                self._check_can_record()
+                # A subclass, such as an enum, must not become a part of the value.
+                plain = str.__str__(text)
+                return self._announce(self._live.state.texts.append(path, plain, time.monotonic(), is_new_run=new_run))
+        finally:
+            self._draft_lock.release()
+
+    def _check_has_texts(self) -> None:
+        if self.type != "document":
+            raise TypeError(f"only a document has texts, but {self.key} is open as a {self.type}; use edit()")
+
+    def _take_draft_lock(self) -> None:
         self._check_open()
         if self._live.is_read_only:
             raise RuntimeError(
                 f"the copy of {self.key} is read-only; to edit it, open it with member.state.copy(), without read_only")
         if not self._draft_lock.acquire(timeout=_DRAFT_TIMEOUT):
             raise TimeoutError(f"another thread has been editing {self.key} for {_DRAFT_TIMEOUT} s; keep edits short")
+
+    def _begin_draft(self) -> _OpenDraft:
+        self._take_draft_lock()
         try:
             with self._lock:
                 self._live.rejections.author(_Caller.current()).has_edited = True
@@ -186,21 +229,32 @@ class SynchronizedCopy(Generic[_Value]):
             self._draft_lock.release()
             raise
 
-    def _record(
-        self, opened: _OpenDraft, after: JSON, step: _Step | None = None, *, quantities: _QuantityChanges | None = None
-    ) -> EditOutcome:
+    def _record_draft(self, opened: _OpenDraft, after: JSON, quantities: _QuantityChanges | None) -> EditOutcome:
         self._check_process()
         with self._lock:
-            if edit := self._edits.make_edit(opened, after, time.monotonic(), step):
-                if self._is_closing or self._live.error is not None:
-                    self._check_open()
+            if edit := self._edits.make_edit(opened, after, time.monotonic()):
+                self._check_can_record()
                 if quantities and quantities.paths:
                     edit.has_numeric_strings = True
                     edit.rules = quantities.rules
                 self._edits.add(edit, opened, after)
-                rejections = self._live.rejections
-                rejections.expect(edit.number, rejections.author(_Caller.current()))
-                self._link.schedule(self._live)
+            return self._announce(edit)
+
+    def _check_can_record(self) -> None:
+        if self._is_closing or self._live.error is not None:
+            self._check_open()
+        if self._store is not None and len(self._store.recorder.refused) >= _MAX_REFUSED_EDITS:
+            raise RuntimeError(
+                f"the store of {self.key} has {_MAX_REFUSED_EDITS} refused edits; call discard_refused() first")
+
+    def _announce(self, edit: _PendingEdit | None) -> EditOutcome:
+        """Passes a recorded edit on to the store and the link. The caller locks."""
+        if edit is not None:
+            author = self._live.rejections.author(_Caller.current())
+            author.has_edited = True
+            self._live.rejections.expect(edit.number, author)
+            self._live.note_edit()
+            self._link.schedule(self._live)
         return EditOutcome(self, edit)
 
     def _end_draft(self, opened: _OpenDraft) -> None:
@@ -223,9 +277,11 @@ class SynchronizedCopy(Generic[_Value]):
         Raises:
             EditRejected: The hub has rejected an edit since your previous flush.
             Unreachable: There was no progress for the client's `patience`. The copy keeps its edits and retries.
+            StoreError: The copy cannot save its edits, and so does not send them.
         """
         self._check_open()
         with self._waiting_author() as author:
+            self._save()
             self._synchronize(self._patience)
             with self._lock:
                 rejection = self._live.rejections.take_for_flush(author)
@@ -233,9 +289,41 @@ class SynchronizedCopy(Generic[_Value]):
             raise rejection
 
     def close(self) -> None:
-        """Flushes and stops the copy. Raises if edits were rejected or could not be delivered."""
+        """Flushes and stops the copy. Raises if edits were rejected or could not be delivered.
+
+        A copy with a store flushes only while it is connected, and keeps undelivered edits for its next opening. It
+        raises `StoreError` if it cannot save them.
+        """
         if os.getpid() == self._process and not self._has_stopped:
             _close_copies([self])
+
+    # The store
+
+    def save(self) -> None:
+        """Waits until all earlier edits are on disk. It needs no hub.
+
+        Raises:
+            StoreError: The disk is full or has failed. The copy keeps its edits in memory and retries.
+        """
+        self._check_process()
+        if self._store is None:
+            raise RuntimeError(f"the copy of {self.key} has no store; open it with store=FOLDER, or call flush()")
+        self._save()
+
+    @property
+    def refused_edits(self) -> list[RefusedEdit]:
+        """The rejections that the store keeps, oldest first. It is empty without a store."""
+        with self._reading():
+            return list(self._store.recorder.refused.values()) if self._store else []
+
+    def discard_refused(self, id: int) -> None:
+        """Removes an item of `refused_edits` from the store. An unknown `id` has no effect."""
+        self._check_process()
+        with self._lock:
+            if self._has_stopped:
+                self._check_open()
+            if self._store is not None and self._store.recorder.refused.pop(id, None) is not None:
+                self._store.note_change()
 
     # Changes
 
@@ -247,7 +335,17 @@ class SynchronizedCopy(Generic[_Value]):
         function.
         """
         self._check_error()
-        return self._dispatcher.subscribe(self._live, _Executor.adapt(callback))
+        return self._dispatcher.subscribe(self._live, _ChangeQueue(), _Executor.adapt(callback))
+
+    def on_status(self, callback: Callable[[CopyStatus], object]) -> Callable[[], None]:
+        """Calls `callback` when `status` has changed, and returns a function that unsubscribes it.
+
+        It runs like the callbacks of `on_change`, but gets only the latest status if it falls behind.
+        """
+        self._check_process()
+        with self._lock:
+            queue = _StatusQueue(self._live.status)
+            return self._dispatcher.subscribe(self._live, queue, _Executor.adapt(callback))
 
     def changes(self) -> Generator[CopyChange, None, None]:
         """Yields each change after this call, until the copy closes. Raises the error that stops the copy.
@@ -275,167 +373,3 @@ class SynchronizedCopy(Generic[_Value]):
             else:
                 waits.check()
                 self._wait_until(lambda: bool(queue) or self._live.has_ended, 60.0, waits)
-
-    # Opening and closing
-
-    @property
-    def _patience(self) -> float:
-        # A client that does not retry still needs time for one attempt.
-        return self._client.patience or self._client.timeout
-
-    def _open(self) -> None:
-        live = self._live
-
-        def has_outcome() -> bool:
-            return live.has_ended or not live.is_new
-
-        try:
-            self._wait_until(has_outcome, self._client.patience)
-            # An attempt that times out is followed by a probe, which finds the cause.
-            attempt = self._client.timeout + 2 * _PROBE_TIMEOUT
-            self._wait_until(lambda: has_outcome() or live.connection_error is not None, attempt)
-            if not has_outcome():
-                raise live.connection_error or self._unreachable(self._client.patience + attempt)
-            self._check_open()
-        except BaseException as error:
-            self._stop()
-            try:
-                if isinstance(error, Exception):
-                    self._wait_for_release(_EXIT_TIMEOUT)
-            finally:
-                self._abandon()
-            raise
-
-    def _stop_editing(self) -> bool:
-        """Returns whether edits are pending."""
-        with self._lock:
-            self._is_closing = True
-            return bool(self._edits.pending)
-
-    def _stop(self) -> None:
-        with self._lock:
-            if self._has_stopped:
-                return
-            self._is_closing = True
-            self._has_stopped = True
-            self._link.remove(self._live)
-        if count := len(self._edits.pending):
-            _log.error("the copy of %s has closed with %d edits that may not have reached the hub", self.key, count)
-
-    def _wait_for_release(self, timeout: float) -> bool:
-        return self._wait_until(lambda: self._live.is_released, timeout)
-
-    def _abandon(self) -> None:
-        """Stops the copy without waiting for the hub."""
-        self._stop()
-        self._link.stop_if_unused()
-        self._registry.forget(self)
-
-    def _check_process(self) -> None:
-        if os.getpid() != self._process:
-            raise RuntimeError(f"the copy of {self.key} belongs to the parent process; open another one")
-
-    def _check_error(self) -> None:
-        self._check_process()
-        if self._live.error is not None:
-            raise self._live.error.with_traceback(None)
-
-    def _check_open(self) -> None:
-        self._check_error()
-        if self._is_closing:
-            raise RuntimeError(f"the copy of {self.key} is closed; open another one")
-
-    # Waiting
-
-    @contextlib.contextmanager
-    def _waiting_author(self) -> Iterator[_Author]:
-        """Keeps the caller's rejections from other callers during the block."""
-        with self._lock:
-            author = self._live.rejections.author(_Caller.inherited())
-            author.waits += 1
-        try:
-            yield author
-        finally:
-            with self._lock:
-                author.waits -= 1
-
-    def _synchronize(self, patience: float) -> None:
-        if self._live.is_read_only:
-            return
-        with self._lock:
-            flush = self._live.state.begin_flush()
-            decided = self._edits.decided
-            self._link.schedule(self._live)
-
-        def has_progress() -> bool:
-            return flush.is_complete or self._live.has_ended or min(self._edits.decided, flush.edit) > decided
-
-        try:
-            while not flush.is_complete:
-                if self._live.has_ended:
-                    self._check_open()
-                if not self._wait_until(has_progress, patience):
-                    raise self._unreachable(patience)
-                decided = self._edits.decided
-        finally:
-            with self._lock:
-                self._live.state.end_flush(flush)
-
-    def _wait_for_edit(self, edit: _PendingEdit | None, timeout: float | None) -> None:
-        if edit is None:
-            return
-        self._check_process()
-        with self._waiting_author():
-            self._wait_for_decision(edit, timeout)
-        if edit.rejection is not None:
-            edit.rejection._was_awaited = True
-            raise edit.rejection.with_traceback(None)
-
-    def _wait_for_decision(self, edit: _PendingEdit, timeout: float | None) -> None:
-        with self._lock:
-            decided = self._edits.decided
-            self._live.state.hurry(edit.number)
-            self._link.schedule(self._live)
-
-        def has_progress() -> bool:
-            return edit.is_decided or self._live.has_ended or (timeout is None and self._edits.decided > decided)
-
-        while not edit.is_decided:
-            if self._live.has_ended:
-                self._check_open()
-            if not self._wait_until(has_progress, self._patience if timeout is None else timeout):
-                if timeout is None:
-                    raise self._unreachable(self._patience)
-                raise TimeoutError(f"the edit of {self.key} is still pending after {timeout:g} s; the copy keeps it")
-            decided = self._edits.decided
-
-    def _wait_until(self, condition: Callable[[], bool], timeout: float, waits: _Waits | None = None) -> bool:
-        """Returns False if the time is up or `waits` has ended."""
-        deadline = time.monotonic() + timeout
-        inbox = _Inbox()
-
-        def watch() -> None:
-            if condition():
-                inbox.wake()
-
-        with self._lock:
-            self._live.watchers.add(watch)
-        try:
-            with waits.on_end(inbox.wake) if waits else contextlib.nullcontext():
-                while not condition():
-                    remaining = deadline - time.monotonic()
-                    if remaining <= 0 or (waits and waits.is_ended):
-                        return False
-                    inbox.wait(min(remaining, 60.0))
-            return True
-        finally:
-            self._live.watchers.discard(watch)
-
-    def _unreachable(self, seconds: float) -> Unreachable:
-        return Unreachable(
-            f"could not synchronize {self.key} within {seconds:g} s, and {len(self._edits.pending)} edits are "
-            f"undelivered; check that the hub at {self._client._endpoint.url} is running")
-
-    def _take_rejection(self) -> EditRejected | None:
-        with self._lock:
-            return self._live.take_rejection()

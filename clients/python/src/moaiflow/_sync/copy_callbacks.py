@@ -1,13 +1,15 @@
 # Generated from _async/copy_callbacks.py by Tools/generate-python. Do not edit.
-"""Calls the change callbacks of a client's copies, away from the loops that those callbacks may wait for."""
+"""Calls the callbacks of a client's copies, away from the loops that those callbacks may wait for."""
 
 from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
+from typing import Any
 
-from .._copy_changes import CopyChange, _ChangeQueue
+from .._copy_changes import _ChangeQueue
+from .._copy_status import _StatusQueue
 from .._errors import WaitEnded, _log
 from .._live_copy import _LiveCopy
 from .concurrency import _Inbox, _Runtime
@@ -16,8 +18,8 @@ from .concurrency import _Inbox, _Runtime
 @dataclass(eq=False)
 class _Subscription:
     copy: _LiveCopy
-    callback: Callable[[CopyChange], object]
-    queue: _ChangeQueue = field(default_factory=_ChangeQueue)
+    callback: Callable[[Any], object]
+    queue: _ChangeQueue | _StatusQueue
 
 
 class _Dispatcher:
@@ -26,6 +28,7 @@ class _Dispatcher:
     def __init__(self, runtime: _Runtime, lock: threading.RLock) -> None:
         self._runtime = runtime
         self._lock = lock
+        self._loop = runtime.current_loop()
         self._inbox = _Inbox()
         self._subscriptions: set[_Subscription] = set()
         # The subscriptions that have changes, in the order of their turns.
@@ -33,11 +36,13 @@ class _Dispatcher:
         self._is_running = False
         self._is_idle = False
 
-    def subscribe(self, copy: _LiveCopy, callback: Callable[[CopyChange], object]) -> Callable[[], None]:
-        subscription = _Subscription(copy, callback)
+    def subscribe(
+        self, copy: _LiveCopy, queue: _ChangeQueue | _StatusQueue, callback: Callable[[Any], object]
+    ) -> Callable[[], None]:
+        subscription = _Subscription(copy, callback, queue)
 
         def watch() -> None:
-            if subscription.queue:
+            if (subscription not in self._turns or not self._is_running) and queue:
                 self._turns[subscription] = None
                 self._wake()
             if copy.has_ended:
@@ -46,7 +51,8 @@ class _Dispatcher:
 
         def unsubscribe() -> None:
             with self._lock:
-                copy.queues.discard(subscription.queue)
+                if isinstance(queue, _ChangeQueue):
+                    copy.queues.discard(queue)
                 copy.watchers.discard(watch)
                 self._subscriptions.discard(subscription)
                 self._turns.pop(subscription, None)
@@ -54,7 +60,8 @@ class _Dispatcher:
 
         with self._lock:
             if not copy.has_ended:
-                copy.queues.add(subscription.queue)
+                if isinstance(queue, _ChangeQueue):
+                    copy.queues.add(queue)
                 copy.watchers.add(watch)
                 self._subscriptions.add(subscription)
         return unsubscribe
@@ -62,7 +69,7 @@ class _Dispatcher:
     def _wake(self) -> None:
         if self._turns and not self._is_running:
             self._is_running = True
-            self._runtime.background("moaiflow-copy-callbacks", self._run)
+            self._runtime.call_in(self._loop, lambda: self._runtime.background("moaiflow-copy-callbacks", self._run))
         elif self._is_idle:
             self._is_idle = False
             self._inbox.wake()
@@ -82,18 +89,20 @@ class _Dispatcher:
             try:
                 subscription.callback(change)
             except (Exception, WaitEnded, SystemExit):  # noqa: BLE001, because the other callbacks must still run
-                _log.exception("a change callback of the copy of %s has failed", subscription.copy.key)
+                kind = "change" if isinstance(subscription.queue, _ChangeQueue) else "status"
+                _log.exception("a %s callback of the copy of %s has failed", kind, subscription.copy.key)
             except BaseException:
                 # The task was cancelled, or the callback awaited a cancelled one. The next change starts another.
                 self._is_running = False
                 raise
 
-    def _take_turn(self) -> tuple[_Subscription, CopyChange] | None:
-        subscription = next(iter(self._turns), None)
-        if subscription is None:
-            return None
-        del self._turns[subscription]
-        change = subscription.queue.take()
-        if subscription.queue:
-            self._turns[subscription] = None
-        return None if change is None else (subscription, change)
+    def _take_turn(self) -> tuple[_Subscription, object] | None:
+        while self._turns:
+            subscription = next(iter(self._turns))
+            del self._turns[subscription]
+            change = subscription.queue.take()
+            if subscription.queue:
+                self._turns[subscription] = None
+            if change is not None:
+                return subscription, change
+        return None

@@ -14,7 +14,8 @@ import threading
 import time
 from collections.abc import Callable
 
-from .._copy_roster import _CopyRequest, _CopyRoster
+from .._copy_requests import _CopyRequest
+from .._copy_roster import _CopyRoster
 from .._copy_state import _MustReconnect
 from .._encoding import _query_string, _quote
 from .._endpoint import _PROBE_TIMEOUT, _Endpoint
@@ -41,7 +42,8 @@ class _CopyLink:
     def __init__(self, client: _StreamingClient, swarm: str, lock: threading.RLock) -> None:
         self._client = client
         self._swarm = swarm
-        self._path = f"/v1/swarms/{_quote(swarm)}/copies"
+        self._swarm_path = f"/v1/swarms/{_quote(swarm)}"
+        self._path = f"{self._swarm_path}/copies"
         self._lock = lock
         self._roster = _CopyRoster()
         # Independent of `end_waits`, after which a program must still be able to deliver its edits.
@@ -190,26 +192,27 @@ class _CopyLink:
         elif name in ("update", "sync") and not self._stream_waits.is_ended:
             if self._client._consistency.positions:
                 self._client._consistency.record(self._path, event.get("cursor"))
-            self._roster.receive_event(name, event)
+            self._roster.receive_event(name, event, time.monotonic())
             if self._stream_backoff.has_started and self._roster.is_all_open:
                 self._stream_backoff = _Backoff(0)
 
     def _check_end(self, reason: str | None) -> None:
         if reason == "deleted":
             raise HubError(404, {"code": "unknown_swarm", "detail": f"the swarm {self._swarm} was deleted"})
-        if reason == "revoked":
+        if reason == "revoked" and self._client._tokens.function is None:
             detail = "the client's token was revoked or has expired; open the copy with a valid token"
             raise HubError(401, {"code": "unauthorized", "detail": detail})
 
     def _report_failure(self, error: Exception, summary: str, *, is_permanent: bool) -> None:
-        """A copy that has been open waits for its hub without a limit. A new copy may give up."""
+        """A copy that has been open or has a store waits for its hub without a limit. A new copy may give up."""
         self._failures += 1
         if self._failures == 1:
             _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, summary)
         with self._lock:
             if is_permanent:
-                for copy in [copy for copy in self._roster.copies.values() if copy.is_new]:
+                for copy in [copy for copy in self._roster.copies.values() if copy.is_new and copy.store is None]:
                     self._roster.remove(copy, error)
+                self._roster.report_outage(error)
                 self.stop_if_unused()
             elif self._failures >= len(self._client._endpoints) + (self._client._folder is not None):
                 # Every hub has been tried, and a folder's hub has had the chance to start again.
@@ -240,29 +243,31 @@ class _CopyLink:
                 self.stop_if_unused()
         if request is None:
             self._inbox.wait(delay)
-        elif self._send(request, waits):
+            return
+        try:
+            can_continue = self._send(request, waits)
+        except _MustReconnect as reason:
+            _log.info("%s; reconnecting", reason)
+            self._stream_waits.end()
+            can_continue = False
+        if can_continue:
             self._request_backoff = _Backoff(0)
         else:
             self._retry_at = time.monotonic() + (self._request_backoff.next_delay(is_endless=True) or 0.0)
 
     def _send(self, request: _CopyRequest, waits: _Waits) -> bool:
-        """Returns whether the next request can follow without a backoff."""
+        """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
         if self._has_suspect_connections:
             self._has_suspect_connections = False
             self._client._runtime.transport.discard_idle()
         try:
             response = self._client._call(
-                "POST", self._path + request.path, request.body, has=request.has, patience=0, is_idempotent=True,
-                waits=waits, is_interruptible=True)
+                "POST", self._swarm_path + request.path, request.body, key=request.idempotency_key, has=request.has,
+                patience=0, is_idempotent=True, waits=waits, is_interruptible=True)
         except (HubError, Unreachable) as error:
             if _is_transient(error) and not (self._request_backoff.has_started or self._failures or self.has_stopped):
                 _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, error)
             with self._lock:
-                try:
-                    return self._roster.receive_error(request, error)
-                except _MustReconnect as reason:
-                    _log.info("%s; reconnecting", reason)
-                    self._stream_waits.end()
-                    return False
+                return self._roster.receive_error(request, error, time.monotonic())
         with self._lock:
             return self._roster.receive_response(request, response, time.monotonic() + self._client.timeout)

@@ -7,16 +7,16 @@ import contextlib
 import functools
 import threading
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from .._errors import Unreachable
+from .._errors import StoreError, Unreachable
 from .._waits import _EXIT_TIMEOUT
 from .copy_callbacks import _Dispatcher
 from .copy_link import _CopyLink
 from .streams import _StreamingClient
 
 if TYPE_CHECKING:
-    from .copies import SynchronizedCopy
+    from .copy_lifecycle import _CopyLifecycle
 
 
 class _CopyRegistry:
@@ -27,7 +27,7 @@ class _CopyRegistry:
         self._client = client
         self._runtime = client._runtime
         # The loop of each copy.
-        self._copies: dict[SynchronizedCopy[Any], object] = {}
+        self._copies: dict[_CopyLifecycle, object] = {}
         self._links: dict[tuple[object, str], _CopyLink] = {}
         self._dispatchers: dict[object, _Dispatcher] = {}
         self._cancel_exit_handler: Callable[[], object] | None = None
@@ -36,7 +36,7 @@ class _CopyRegistry:
     def of(client: _StreamingClient) -> _CopyRegistry:
         return client._runtime.attachment(_CopyRegistry, functools.partial(_CopyRegistry, client))
 
-    def add(self, copy: SynchronizedCopy[Any], swarm: str) -> tuple[_CopyLink, _Dispatcher]:
+    def add(self, copy: _CopyLifecycle, swarm: str) -> tuple[_CopyLink, _Dispatcher]:
         # Unlike atexit, this also runs when a multiprocessing child ends. The import is slow.
         from multiprocessing.util import Finalize
 
@@ -57,7 +57,7 @@ class _CopyRegistry:
                 self._dispatchers[loop] = _Dispatcher(self._runtime, self.lock)
             return link, self._dispatchers[loop]
 
-    def forget(self, copy: SynchronizedCopy[Any]) -> None:
+    def forget(self, copy: _CopyLifecycle) -> None:
         with self.lock:
             loop = self._copies.pop(copy, None)
             self._links = {key: link for key, link in self._links.items() if not link.has_stopped}
@@ -81,26 +81,33 @@ class _CopyRegistry:
             copy._abandon()
 
 
-def _close_copies(copies: Sequence[SynchronizedCopy[Any]]) -> None:
+def _close_copies(copies: Sequence[_CopyLifecycle]) -> None:
     """Closes copies, and raises the first error. It waits only once for a hub that is down."""
     errors: list[Exception] = []
     is_slow = False
+    is_down = False
     try:
         for copy in copies:
-            is_down = any(isinstance(error, Unreachable) for error in errors)
             # If the hub has all edits of a copy, an outage is neither worth a long wait nor an error.
             has_edits = copy._stop_editing()
             patience = copy._patience if has_edits else min(copy._patience, 0 if is_slow else _EXIT_TIMEOUT)
             try:
-                copy._synchronize(0 if is_down else patience)
+                copy._synchronize(0 if is_down else patience, may_stay_offline=copy._store is not None)
             except Exception as error:  # noqa: BLE001, because it is raised below
                 is_slow = is_slow or isinstance(error, Unreachable)
                 if copy._edits.pending and not copy._has_stopped:
-                    errors.append(error)
+                    is_down = is_down or isinstance(error, Unreachable)
+                    if copy._store is None:
+                        errors.append(error)
             if rejection := copy._take_rejection():
                 errors.append(rejection)
         for copy in copies:
             copy._stop()
+        for copy in copies:
+            try:
+                copy._close_store()
+            except StoreError as error:
+                errors.insert(0, error)
         # The wait is short, because the hub also lets a copy expire.
         for copy in copies:
             if not copy._wait_for_release(_EXIT_TIMEOUT if is_slow else 5 * _EXIT_TIMEOUT):

@@ -78,7 +78,7 @@ class _StreamingClient(_Client):
                         # Many events may be buffered, and the caller may be slow to process them.
                         waits.check()
                         if name == "end":
-                            if _is_last_event(data, endpoint.url + route):
+                            if _is_last_event(data, endpoint.url + route, can_renew=bool(self._tokens.function)):
                                 return
                             break
                         backoff = _Backoff(self.patience)
@@ -177,11 +177,12 @@ class _BodyReader:
         self._download.close()
 
 
-def _is_last_event(end: dict[str, Any], url: str) -> bool:
+def _is_last_event(end: dict[str, Any], url: str, *, can_renew: bool) -> bool:
     """Whether an `end` event means that the client must not reconnect."""
     # A revoked session may have been replaced by a newer one, which a reconnect would replace in turn. Other streams
     # reconnect, so that the hub reports what is wrong with the token.
-    if end.get("reason") == "revoked" and re.search(r"/agents/[^/]+/events$", url):
+    is_final = end.get("replaced") or not can_renew
+    if end.get("reason") == "revoked" and is_final and re.search(r"/agents/[^/]+/events$", url):
         cause = "" if end.get("replaced") else "its token was revoked or has expired, or "
         _log.warning("%s has ended: %sanother session replaced it", url, cause)
         return True

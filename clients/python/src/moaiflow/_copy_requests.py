@@ -1,0 +1,51 @@
+"""The requests that a client sends for its copies."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from ._copy_state import _EditRequest
+from ._live_copy import _LiveCopy
+from ._models import JSON
+
+
+@dataclass
+class _CopyRequest:
+    """A POST below the swarm's path."""
+
+    path: str
+    body: dict[str, JSON]
+    # A field that the hub's response has.
+    has: str
+    copies: list[_LiveCopy] = field(default_factory=list)
+    edits: _EditRequest | None = None
+    idempotency_key: str | None = None
+
+    @property
+    def creates(self) -> bool:
+        return self.path == "/batch"
+
+    @property
+    def suspends(self) -> bool:
+        return "suspend_on" in self.body
+
+    @property
+    def opens(self) -> bool:
+        return self.path in ("/copies/open", "/copies/watch")
+
+    @property
+    def closes(self) -> bool:
+        return self.path in ("/copies/close", "/copies/unwatch")
+
+
+def _create_request(copy: _LiveCopy) -> _CopyRequest:
+    """Stores the initial value of a stored copy, unless the key exists."""
+    edits = copy.state.edits
+    write: dict[str, JSON] = {"state_key": copy.key, "if_revision": 0}
+    if edits.kind == "document":
+        write |= {"merge": edits.confirmed, "keep": False}
+    else:
+        write |= {"value": edits.confirmed, "crdt_type": edits.kind}
+    body = {"agent_id": copy.agent, "writes": [write]}
+    # With this key, the copy learns that it has created the value even if it was killed before the response.
+    return _CopyRequest("/batch", body, "keys", [copy], idempotency_key=f"create-{copy.id}")
