@@ -113,6 +113,17 @@ export function editTooLarge(key: string, detail: string): RangeError {
   return error;
 }
 
+export type StoreErrorCode = "damaged"|"io_error"|"locked"|"newer_version"|"other_copy";
+
+/** A copy cannot open its store, or cannot save to it. After `damaged`, the next opening has the readable part. */
+export class StoreError extends MoaiFlowError {
+  override name = "StoreError";
+
+  constructor(readonly code: StoreErrorCode, message: string, options?: ErrorOptions) {
+    super(message, options);
+  }
+}
+
 /** Another server responded at the hub's address, for example with a redirect or a login page. */
 export class NotTheHubError extends MoaiFlowError {
   override name = "NotTheHubError";

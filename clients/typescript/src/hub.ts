@@ -9,14 +9,16 @@ import type {Json} from "./json.js";
 import {LockReader} from "./locks.js";
 import {Member} from "./member.js";
 import {MemoryReader} from "./memory.js";
-import type {HubOptions, ReadOptions, WriteOptions} from "./options.js";
+import {ConnectOptions, DEFAULT_TIMEOUT_MS, ReadOptions, WriteOptions} from "./options.js";
 import {KeyPolicy, setPolicy, SetPolicyOptions} from "./policies.js";
 import {QuestionReader} from "./questions.js";
 import {detectConflicts, Resolution, resolve, StateVersion, Strategy} from "./resolution.js";
 import type {Query, Result} from "./route-types.js";
 import {StateReader} from "./state.js";
 import {TaskReader} from "./tasks.js";
+import type {Fault} from "./transport/fault.js";
 import {openFolder, targetFor} from "./transport/folder.js";
+import {Tokens} from "./transport/tokens.js";
 import {Transport} from "./transport/transport.js";
 import {VoteReader} from "./votes.js";
 
@@ -28,7 +30,7 @@ export class Hub {
    * @param url The hub's address, which may have a path. For failover, pass an array or a comma-separated list.
    *     The default is the environment variable `MOAI_FLOW_HUB`, or else `http://127.0.0.1:8420`.
    */
-  constructor(url?: string|readonly string[], options: HubOptions = {}) {
+  constructor(url?: string|readonly string[], options: ConnectOptions = {}) {
     this.transport = new Transport(url, options);
   }
 
@@ -36,9 +38,16 @@ export class Hub {
    * Connects to the hub of a data folder, and starts one whenever none is running. Such a hub exits after ten idle
    * minutes. The binary is the environment variable `MOAI_FLOW`, or else `moai-flow` on the PATH.
    */
-  static async open(folder: string, options: HubOptions&ReadOptions = {}): Promise<Hub> {
-    const found = await openFolder(targetFor(folder), options.token, options.signal);
+  static async open(folder: string, options: ConnectOptions&ReadOptions = {}): Promise<Hub> {
+    const {signal, timeoutMs = DEFAULT_TIMEOUT_MS} = options;
+    const target = targetFor(folder);
+    const {token} = await new Tokens(options.token, timeoutMs).get(signal).catch((fault: Fault) => {
+      signal?.throwIfAborted();
+      throw fault.toError(`opening ${target.folder}`, false);
+    });
+    const found = await openFolder(target, token || undefined, signal);
     const hub = new Hub(found.url, options);
+    hub.transport.tokens.use(token);
     hub.transport.follow(found);
     return hub;
   }

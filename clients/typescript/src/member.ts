@@ -84,7 +84,7 @@ export class Member {
 
   /**
    * Opens this agent's session, and answers each full sync with `handler(key)` until `options.signal` is aborted. It
-   * resolves when the swarm is deleted, the token is revoked, or the agent opens another session. If the handler throws
+   * resolves when the swarm is deleted, a fixed token is revoked, or the agent opens another session. If the handler throws
    * or the hub refuses an answer, the client warns and continues.
    */
   async answer(handler: SyncHandler, options: ReadOptions = {}): Promise<void> {

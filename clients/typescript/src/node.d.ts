@@ -70,6 +70,21 @@ declare module "node:crypto" {
 }
 
 declare module "node:fs/promises" {
+  export interface FileHandle {
+    writeFile(text: string): Promise<void>;
+    stat(options: {bigint: true}): Promise<{ino: bigint}>;
+    datasync(): Promise<void>;
+    sync(): Promise<void>;
+    close(): Promise<void>;
+  }
+  export const constants: {O_NONBLOCK: number};
+  export function copyFile(from: string, to: string): Promise<void>;
+  export function mkdir(path: string, options: {recursive: true, mode: number}): Promise<string|undefined>;
+  export function open(path: string, flags: string|number, mode?: number): Promise<FileHandle>;
+  export function realpath(path: string): Promise<string>;
+  export function rename(from: string, to: string): Promise<void>;
+  export function stat(path: string, options: {bigint: true}): Promise<{ino: bigint}>;
+  export function unlink(path: string): Promise<void>;
   export function readFile(path: string, encoding: "utf8"): Promise<string>;
 }
 
@@ -77,13 +92,25 @@ declare module "node:module" {
   export function createRequire(from: string): (name: string) => unknown;
 }
 
+declare module "node:net" {
+  interface Server {
+    on(event: "error", listener: (error: Error) => void): void;
+    listen(options: {path: string, exclusive: boolean}, onListening: () => void): void;
+    unref(): void;
+    close(): void;
+  }
+  export function createServer(onConnection: (socket: {destroy(): void}) => void): Server;
+}
+
 declare module "node:path" {
+  export function dirname(path: string): string;
   export function join(...parts: string[]): string;
   export function resolve(path: string): string;
 }
 
 declare module "node:process" {
   export interface Process {
+    readonly platform: string;
     readonly env: Record<string, string|undefined>;
     on(event: "beforeExit"|"exit"|"uncaughtExceptionMonitor", listener: (value: unknown) => void): Process;
     off: Process["on"];

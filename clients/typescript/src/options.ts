@@ -1,3 +1,6 @@
+/** Returns a valid token. If it throws or takes longer than `timeoutMs`, that counts as a connection error. */
+export type TokenFunction = () => string|PromiseLike<string>;
+
 export interface HubOptions {
   /** The token, if the hub requires one. */
   token?: string;
@@ -21,6 +24,12 @@ export interface HubOptions {
   onWarning?: (message: string) => void;
 }
 
+/** The options of a `Hub`, whose token may also be a function. */
+export interface ConnectOptions extends Omit<HubOptions, "token"> {
+  /** The client calls a function when it first needs a token, and again whenever the hub refuses that token. */
+  token?: string|TokenFunction;
+}
+
 export interface ReadOptions {
   /** Aborts the call, which then rejects with the signal's reason. An aborted write may still take effect. */
   signal?: AbortSignal;
@@ -35,6 +44,9 @@ export interface WaitOptions extends ReadOptions {
   /** How long to wait, up to `Infinity`. The default is not to wait. */
   waitMs?: number;
 }
+
+/** @internal */
+export const DEFAULT_TIMEOUT_MS = 30_000;
 
 /** @internal */
 export function checkDuration(name: string, ms: number, minimum = 0): number {

@@ -56,6 +56,11 @@ export interface ReadKeyOptions extends WaitOptions {
 export interface CopyOptions<Value = unknown> extends ReadOptions {
   /** Creates the key with this value if it is absent. Of several agents that do this at once, exactly one succeeds. */
   initial?: Value;
+  /**
+   * Keeps the value and the edits in this folder, or in a browser under this name in IndexedDB. The copy then opens and
+   * takes edits without a hub. Each copy needs its own store, but the tabs of a browser can share one.
+   */
+  store?: string;
 }
 
 export type OperationOptions = Fields<"POST ~/state/{state_key}/ops", "ops">;
@@ -219,7 +224,13 @@ export class State extends StateReader {
   copy<T extends object = JsonObject>(key: string, type: "map", options?: CopyOptions<T>): Promise<SynchronizedCopy<T>>;
   copy<T = Json>(key: string, type: "register", options?: CopyOptions<T>): Promise<SynchronizedCopy<T|null>>;
   copy(key: string, type: CopyKind, options?: CopyOptions): Promise<SynchronizedCopy>;
-  async copy(key: string, type: CopyKind = "document", {initial, ...options}: CopyOptions = {}): Promise<unknown> {
+  async copy(key: string, type: CopyKind = "document", {initial, store, ...options}: CopyOptions = {}):
+      Promise<unknown> {
+    if (store !== undefined) {
+      const create = (value: Json, signal: AbortSignal) => this.create(key, type, value, {signal});
+      return new SynchronizedCopy(
+          await openSession(this.api, this.agentId, key, type, options, {store, initial, create}));
+    }
     if (initial !== undefined) await this.create(key, type, initial, options);
     return new SynchronizedCopy(await openSession(this.api, this.agentId, key, type, options));
   }

@@ -25,6 +25,7 @@ interface EventData {
   requestId: string;
   stateKey: string;
   reason?: string;
+  replaced?: boolean;
 }
 
 /** An agent's session, which answers full syncs across lost connections and hubs. */
@@ -56,7 +57,8 @@ export class SyncSession {
       const event = decodeEvent<EventData>(data, false);
       if (name === "end") {
         // A session that another one has replaced also ends as "revoked".
-        if (event.reason === "deleted" || event.reason === "revoked") return;
+        const canRenew = transport.tokens.canRenew && !event.replaced;
+        if (event.reason === "deleted" || (event.reason === "revoked" && !canRenew)) return;
         throw new Fault(new Error(`the hub ended the stream: ${event.reason}`));
       }
       this.backoff = undefined;

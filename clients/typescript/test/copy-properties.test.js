@@ -12,22 +12,10 @@ import {movePatch} from "../dist/copy/state/moving.js";
 import {Outbox} from "../dist/copy/state/outbox.js";
 import {applyPatch, diff, PatchMismatch} from "../dist/copy/state/patch.js";
 import {applySplices} from "../dist/copy/values/splices.js";
-import {Random} from "./support/random.js";
+import {seeded} from "./support/random.js";
 
 const CHARACTERS = [..."aab é€😀😁\n\""];
 const TEXTS = [{path: "/text", typed: true}, {path: "/list/*/text", typed: true}];
-
-function seeded(count, name, body) {
-  test(name, () => {
-    for (let seed = 1; seed <= count; seed++) {
-      try {
-        body(new Random(seed));
-      } catch (cause) {
-        throw new Error(`seed ${seed} failed`, {cause});
-      }
-    }
-  });
-}
 
 const randomText = (random, limit, characters = CHARACTERS) =>
     random.list(limit, () => random.pick(characters)).join("");
@@ -88,10 +76,10 @@ class ModelHub {
     let missed = this.history.slice(Number(base.slice(2))).flat();
     for (const {n, patch, from, followsRejected} of edits) {
       let steps = from || followsRejected ? undefined : patch;
-      missed = missed.map(step => {
+      missed = missed.flatMap(step => {
         const moved = steps && movePatch(steps, step);
         steps = moved?.local;
-        return moved?.foreign;
+        return moved?.foreign ?? [];
       });
       this.value = applyPatch(this.value, steps ?? []);
       const update = {cursor: `0-${this.history.push(steps ?? [])}`, patch: steps ?? []};
@@ -106,7 +94,7 @@ class ModelHub {
   deliver({state, updates}) {
     if (updates.length === 0) return undefined;
     const {shown} = state;
-    const outcome = state.receive(updates.shift());
+    const outcome = state.receive(updates.shift(), 0);
     assert.deepEqual(applyPatch(shown, outcome.steps), state.shown);
     if (state.pending.every(edit => edit.preview || edit.followsRejected)) {
       assert.deepEqual(applyPatch(state.confirmed, state.pending.flatMap(edit => edit.preview ?? [])), state.shown);

@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import {inspect} from "node:util";
 
 import {Hub} from "../dist/index.js";
-import {deferred, eventually, range, test} from "./support/fixtures.js";
+import {deferred, eventually, range, startSwitch, test} from "./support/fixtures.js";
+import {Random} from "./support/random.js";
 import {RealHub} from "./support/real-hub.js";
 
 const TYPED = {
@@ -67,6 +68,91 @@ test("replaceText creates a text, and rejects a range that is not in it", async 
   assert.throws(() => copy.edit(({value}) => value.a.b = value.a.b.slice(1)), /half of a surrogate pair/);
   await copy.close();
   assert.deepEqual(await alice.state.get("doc"), {a: {b: "😀"}});
+});
+
+test("appendText finds an item by its ID, creates its text, and says what is missing", async ({alice}) => {
+  const copy = await alice.state.copy("doc", "document", {initial: {chat: [{id: 7}, {id: "x"}, {id: "x"}]}});
+  copy.appendText("/chat/id=7/text", "😀");
+  copy.edit(draft => draft.value.chat.unshift({id: 6}));
+  await copy.appendText("/chat/id=7/text", "b").wait();
+  assert.deepEqual((await alice.state.get("doc")).chat[1], {id: 7, text: "😀b"});
+  const invalid = [
+    ["/chat/id=8/text", "a", /"\/chat" has no item "id=8"/],
+    ["/other/id=8/text", "a", /has no item/],
+    ["/chat/4/text", "a", /has no item "4"/],
+    ["/chat/id=x/text", "a", /several items/],
+    ["/chat/id=7/id", "a", /not a string/],
+    ["/text", undefined, /must be a string/],
+  ];
+  for (const [path, text, message] of invalid) assert.throws(() => copy.appendText(path, text), message);
+});
+
+test("two agents that append to one text each stay in one piece, until one starts a new run", async ({alice, bob}) => {
+  for (const [key, initial] of [["empty", {text: ""}], ["absent", {}]]) {
+    const copies = await Promise.all([alice, bob].map(({state}) => state.copy(key, "document", {initial})));
+    for (const n of range(10)) {
+      copies.forEach((copy, index) => copy.appendText("/text", `${"ab"[index]}${n} `));
+      if (n % 3 === 0) await Promise.all(copies.map(copy => copy.flush()));
+    }
+    for (const copy of copies) await copy.flush().then(() => copy.appendText("/text", "!", {newRun: true}).wait());
+    assert.match((await alice.state.get(key)).text, /^((a\d ){10}(b\d ){10}|(b\d ){10}(a\d ){10})!!$/);
+  }
+});
+
+test(
+    "each typed character stays between its neighbours while an agent rewrites the whole string",
+    async ({swarm, alice, bob}) => {
+      await swarm.setPolicy({...TYPED, pattern: "doc*"});
+      for (const seed of [1, 2, 3]) {
+        const random = new Random(seed);
+        // Each character occurs once, and is thus its own identity.
+        let next = 0x4e00;
+        const fresh = () => String.fromCodePoint(next++);
+        const initial = {text: range(6).map(() => range(15).map(fresh).join("")).join("\n")};
+        const [person, agent] =
+            await Promise.all([alice, bob].map(({state}) => state.copy(`doc${seed}`, "document", {initial})));
+        const keys = [];
+        const removed = new Set();
+        const type = () => {
+          const at = random.below(person.value.text.length + 1);
+          const key = fresh();
+          keys.push({key, handle: person.replaceText("/text", at, at, key), seen: person.value.text});
+        };
+        const rewrite = () => agent.edit(({value}) => {
+          value.text = value.text.replace(/./g, old => {
+            if (random.below(30) > 0) return old;
+            removed.add(old);
+            return random.list(3, fresh).join("");
+          });
+        });
+        const flush = () => Promise.allSettled([person.flush(), agent.flush()]);
+        for (const _ of range(80)) await random.pick([type, type, type, type, rewrite, rewrite, flush])();
+        await flush();
+        const {text} = await alice.state.get(`doc${seed}`);
+        const accepted = keys.filter(({handle}) => handle.status !== "rejected");
+        assert(accepted.length > keys.length / 2, `seed ${seed}`);
+        for (const {key, seen} of accepted.filter(({key}) => !removed.has(key))) {
+          const shared = (one, other) => [...one].filter(each => each !== "\n" && other.includes(each)).join("");
+          assert(text.includes(key), `seed ${seed}`);
+          assert.equal(shared(text, seen), shared(seen, text), `seed ${seed}`);
+        }
+      }
+    });
+
+test("a backspace that two authors share refuses nothing", async context => {
+  const {swarm, alice} = context;
+  await swarm.setPolicy(TYPED);
+  const other = await alice.state.copy("doc", "document", {initial: {text: "Mondayy"}});
+  const {url, setOnline} = await startSwitch(context.proxy);
+  setOnline(true);
+  const copy = await context.connect(url).bob.state.copy("doc");
+  setOnline(false);
+  copy.replaceText("/text", 6, 7, "");
+  copy.replaceText("/text", 6, 6, "!");
+  await other.replaceText("/text", 6, 7, "").wait();
+  setOnline(true);
+  await copy.flush();
+  assert.equal(copy.value.text, "Monday!");
 });
 
 test("each handle has its own edit's outcome, and an ignored one causes no error", async ({swarm, alice}) => {

@@ -12,6 +12,7 @@ import {Outbox} from "../dist/copy/state/outbox.js";
 import {applyPatch, diff, PatchMismatch} from "../dist/copy/state/patch.js";
 import {Policy} from "../dist/copy/state/policy.js";
 import {SyncRequests} from "../dist/copy/state/sync-requests.js";
+import {resolveItems} from "../dist/copy/values/texts.js";
 import {HubError, mayRecover} from "../dist/errors.js";
 import {parse} from "../dist/json-parser.js";
 import {stringify} from "../dist/json.js";
@@ -42,8 +43,8 @@ test("steps move past each other as in the other clients", () => {
       assert.equal(moved.isRemoval, collision === "removal", name);
       continue;
     }
-    assert.deepEqual(moved, {local: [each.moved_local], foreign: each.moved_foreign}, name);
-    assert.deepEqual(applyPatch(each.old, [local, moved.foreign]), each.new, name);
+    assert.deepEqual(moved, {local: [each.moved_local], foreign: each.moved_foreign ?? undefined}, name);
+    assert.deepEqual(applyPatch(each.old, [local, moved.foreign ?? []].flat()), each.new, name);
     assert.deepEqual(applyPatch(each.old, [foreign, ...moved.local]), each.new, name);
   }
 });
@@ -52,6 +53,7 @@ test("steps move past each other as in the other clients", () => {
 class ScriptedCopy {
   drafts = new Map();
   isFlushed = false;
+  now = 0;
 
   constructor(kind) {
     this.state = new CopyState("key", kind);
@@ -68,7 +70,7 @@ class ScriptedCopy {
   update({event}) {
     const update = fromWire(event);
     try {
-      const effects = this.rejecting(() => this.state.receive(update));
+      const effects = this.rejecting(() => this.state.receive(update, this.now));
       if (update.opened) this.outbox.noteOpened();
       if (update.opened) this.flushes.askAgain();
       return {...effects, lost: event.lost};
@@ -88,13 +90,21 @@ class ScriptedCopy {
     return this.end({value, step});
   }
 
+  append({path, text}) {
+    this.state.commitAppend({...resolveItems(this.state.shown, path), text}, this.now);
+  }
+
+  wait({ms}) {
+    this.now += ms;
+  }
+
   begin({draft}) {
     this.drafts.set(draft, this.state.beginDraft());
   }
 
   end({draft, value, step}) {
     try {
-      this.state.commit(this.drafts.get(draft), value, 0, step && [step]);
+      this.state.commit(this.drafts.get(draft), value, this.now, step && [step]);
     } catch (error) {
       assert.match(error.message, /would exceed/);
       return {too_large: true};
@@ -108,11 +118,12 @@ class ScriptedCopy {
   }
 
   send({request}) {
+    this.now += 20;
     const {outbox, flushes} = this;
     const asks = outbox.isOpen && flushes.hasRequest;
     if (!asks && !outbox.hasRequest) return assert.equal(request, null);
     this.answer = asks ? flushes.ask() : undefined;
-    this.request = asks ? {edits: []} : outbox.request(0);
+    this.request = asks ? {edits: []} : outbox.request(this.now);
     assert.deepEqual(onWire({...this.request, edits: this.request.edits.map(({ageMs, ...edit}) => edit)}), request);
   }
 
@@ -125,7 +136,7 @@ class ScriptedCopy {
     if (!status || mayRecover(new HubError({status, code, detail: ""}, ""))) return {};
     const remedy = this.outbox.noteRefusal(this.request, status, code);
     const n = this.request.edits[0]?.n;
-    if (remedy === "reject") return this.rejecting(() => this.state.decide(n, {first: n, n, code}));
+    if (remedy === "reject") return this.rejecting(() => this.state.decide(n, {first: n, n, code}, this.now));
     if (remedy === "reconnect") return this.disconnect();
     return remedy === "fail" ? {fails: code} : {};
   }

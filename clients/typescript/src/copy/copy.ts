@@ -1,3 +1,4 @@
+import {abortable} from "../abort.js";
 import type {Api} from "../api.js";
 import type {Ignorable} from "../ignorable.js";
 import type {Json} from "../json.js";
@@ -10,7 +11,11 @@ import {CopySession} from "./session.js";
 import {CopyState} from "./state/copy-state.js";
 import type {LostEdit} from "./state/messages.js";
 import type {CopyKind} from "./state/operations.js";
-import {editText} from "./text-edits.js";
+import type {CopyStatus} from "./status.js";
+import type {RefusedEdit} from "./store/format.js";
+import {restoreSession} from "./store/opening.js";
+import type {KeyCreation} from "./store/stored-session.js";
+import {appendText, editText} from "./text-edits.js";
 import {Drafting} from "./values/drafting.js";
 import {freeze, Frozen, rejectMutation} from "./values/frozen.js";
 
@@ -19,13 +24,38 @@ export interface Draft<Value> {
   value: Value;
 }
 
+/** The edits whose outcome has not arrived. The hub may have applied some of them. */
+export interface UnsentEdits<Value> {
+  readonly count: number;
+  /** The value with these edits. */
+  readonly value: Frozen<Value>;
+  /** The hub's last known value. */
+  readonly confirmed: Frozen<Value>;
+}
+
+export interface AppendOptions {
+  /** Appends at the end of the text, instead of continuing this copy's previous append. */
+  newRun?: boolean;
+}
+
+interface Storing {
+  store: string;
+  initial: unknown;
+  create: KeyCreation;
+}
+
 type NotAPromise<T> = T&(T extends PromiseLike<unknown>? never : unknown);
 
 /** @internal */
 export async function openSession(
-    api: Api, agentId: string|undefined, key: string, kind: CopyKind, {signal}: ReadOptions): Promise<CopySession> {
+    api: Api, agentId: string|undefined, key: string, kind: CopyKind, {signal}: ReadOptions,
+    storing?: Storing): Promise<CopySession> {
   if (typeof key !== "string" || key === "") throw new TypeError("the state key must be a string that is not empty");
-  const session = new CopySession(api, agentId, new CopyState(key, kind));
+  signal?.throwIfAborted();
+  const session = storing && agentId !== undefined ?
+      await restoreSession(
+          api, {swarm: api.swarm, agent: agentId, key, kind}, storing.store, storing.initial, storing.create) :
+      new CopySession(api, agentId, new CopyState(key, kind));
   await session.open(signal);
   return session;
 }
@@ -47,9 +77,11 @@ export class ReadOnlyCopy<Value = Json> {
   /**
    * The latest value from the hub, with your unconfirmed edits applied. A closed copy keeps its last value. Parts that
    * a change does not touch stay the same objects.
+   *
+   * A copy that has failed throws its error here, unless it has unsent edits, a store or a token function.
    */
   get value(): Frozen<Value> {
-    this.session.throwIfFailed();
+    this.session.throwUnlessReadable();
     return freeze(this.session.state.shown, this.session.exactFloats) as Frozen<Value>;
   }
 
@@ -57,6 +89,18 @@ export class ReadOnlyCopy<Value = Json> {
   set value(_: Frozen<Value>) {
     rejectMutation();
   }
+
+  /** Never throws, and stays the same object until `onStatus` reports a change. */
+  get status(): CopyStatus {
+    return this.session.status.current;
+  }
+
+  /**
+   * Calls `callback` synchronously whenever `status` changes. An error in the callback becomes a warning. Returns a
+   * function that unsubscribes. You can pass it unbound.
+   */
+  readonly onStatus = (callback: (status: CopyStatus) => unknown):
+      (() => void) => this.session.status.subscribe(callback);
 
   /** Returns `value`, which stays the same object until `subscribe` reports a change. You can pass it unbound. */
   readonly getSnapshot = (): Frozen<Value> => this.value;
@@ -110,7 +154,7 @@ export class ReadOnlyCopy<Value = Json> {
 
 /** A local copy of one key. It follows other agents' writes, takes part in full syncs, and delivers each edit once. */
 export class SynchronizedCopy<Value = Json> extends ReadOnlyCopy<Value> {
-  /** Identifies this copy in the report of a full sync. */
+  /** Identifies this copy in the report of a full sync. It changes once a store's earlier edits are delivered. */
   get id(): string {
     return this.session.id;
   }
@@ -118,6 +162,29 @@ export class SynchronizedCopy<Value = Json> extends ReadOnlyCopy<Value> {
   /** The newest 100 edits of this copy that the hub had accepted, but that its value does not show. Oldest first. */
   get lostEdits(): readonly LostEdit[] {
     return this.session.lostEdits;
+  }
+
+  /** Undefined if all edits have an outcome. It never throws, so you can rescue the work of a copy that has failed. */
+  get unsentEdits(): UnsentEdits<Value>|undefined {
+    const {state, exactFloats} = this.session;
+    if (state.pending.length === 0) return undefined;
+    const view = (value: Json) => freeze(value, exactFloats) as Frozen<Value>;
+    return {count: state.pending.length, value: view(state.shown), confirmed: view(state.orEmpty(state.confirmed))};
+  }
+
+  /** The rejections that the store keeps, oldest first. With 10,000 of them, edits throw. Empty without a store. */
+  get refusedEdits(): readonly RefusedEdit[] {
+    return freeze(this.session.refusedEdits as unknown as Json, this.session.exactFloats) as unknown as RefusedEdit[];
+  }
+
+  /** Removes one of `refusedEdits`, and returns whether it was there. This does not settle its conflict on the hub. */
+  discardRefused(id: string): boolean {
+    return this.session.discardRefused(id);
+  }
+
+  /** Waits until the store has all earlier edits on disk. It needs no hub. Rejects with a `StoreError` if it cannot. */
+  save({signal}: ReadOptions = {}): Promise<void> {
+    return abortable(this.session.save(), signal);
   }
 
   /**
@@ -130,7 +197,7 @@ export class SynchronizedCopy<Value = Json> extends ReadOnlyCopy<Value> {
   edit<Result>(change: (draft: Draft<Value>) => NotAPromise<Result>): EditHandle {
     const {session} = this;
     const {state} = session;
-    session.throwUnlessOpen();
+    session.throwUnlessEditable();
     const drafting = new Drafting(session.exactFloats);
     const {shown} = state;
     const open = state.beginDraft();
@@ -160,6 +227,14 @@ export class SynchronizedCopy<Value = Json> extends ReadOnlyCopy<Value> {
   }
 
   /**
+   * Appends to the string at `path`, such as "/messages/id=7/text". An absent or null string counts as empty. Within
+   * 10 s, an append continues this copy's previous one, so two agents that stream into one text each stay in one piece.
+   */
+  appendText(path: string, text: string, {newRun = false}: AppendOptions = {}): EditHandle {
+    return appendText(this.session, path, text, newRun);
+  }
+
+  /**
    * Waits until the hub has all earlier edits, and `value` is current. Rejects once with an `EditRejectedError` if the
    * hub has rejected edits. After `patienceMs` without progress, it rejects with an `UnreachableError`, and the copy
    * keeps trying.
@@ -171,7 +246,10 @@ export class SynchronizedCopy<Value = Json> extends ReadOnlyCopy<Value> {
     return this.session.flush(signal);
   }
 
-  /** Delivers the remaining edits, and stops. Rejects if an edit could not be delivered or was rejected. */
+  /**
+   * Delivers the remaining edits, and stops. Rejects if an edit could not be delivered or was rejected. A disconnected
+   * copy with a store saves its edits instead, and rejects only if it cannot.
+   */
   override close(): Promise<void> {
     return this.session.close();
   }

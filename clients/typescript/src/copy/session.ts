@@ -15,14 +15,23 @@ import {UnreportedRejections} from "./rejections.js";
 import {SnapshotListeners} from "./snapshots.js";
 import type {Committed, CopyState, Outcome} from "./state/copy-state.js";
 import {Flushes} from "./state/flushes.js";
+import {withJoinedTexts} from "./state/line-steps.js";
 import type {LostEdit, Rejection, Update} from "./state/messages.js";
 import {Outbox} from "./state/outbox.js";
 import type {Patch} from "./state/patch.js";
+import {CopyStatus, StatusListeners} from "./status.js";
+import type {RefusedEdit} from "./store/format.js";
+import type {Ledger} from "./store/ledger.js";
 import {isEqual} from "./values/tree.js";
 
-/** The life of one copy, from `open` until `close` or a permanent error. */
+const NO_REFUSED_EDITS: readonly RefusedEdit[] = [];
+
+/** The life of one copy, from `open` until `close` or a permanent error. `StoredSession` adds a store. */
 export class CopySession {
-  readonly id = randomId();
+  /** The ID under which the copy is open. Only the link changes it while it has the copy. */
+  id = randomId();
+  readonly isStored: boolean = false;
+  readonly status: StatusListeners;
   readonly outbox: Outbox;
   readonly flushes: Flushes;
   readonly changes: ChangeDelivery;
@@ -34,21 +43,22 @@ export class CopySession {
    * those are known. They are also called when the copy stops accepting edits.
    */
   readonly views = new Set<(steps: Patch|undefined, source: "hub"|"program") => void>();
-  private readonly link: CopyLink;
+  protected readonly link: CopyLink;
   private readonly handles = new EditHandles((decided, signal) => this.awaitOutcome(decided, signal));
-  private readonly running = new AbortController();
-  private readonly closed: MoaiFlowError;
+  protected readonly running = new AbortController();
+  protected readonly closed: MoaiFlowError;
   private readonly cleanups: Array<() => void> = [];
   private readonly rejections = new UnreportedRejections();
   private readonly unloadWarning = new UnloadWarning();
   private warnsBeforeUnload: boolean|undefined;
+  private isConnected = false;
   private awaitedOutcomes = 0;
   private onOpened: (() => void)|undefined;
   private closing: Promise<void>|undefined;
   private leaving: Promise<void>|undefined;
 
   /** A read-only copy has no agent. */
-  constructor(private readonly api: Api, readonly agentId: string|undefined, readonly state: CopyState) {
+  constructor(protected readonly api: Api, readonly agentId: string|undefined, readonly state: CopyState) {
     this.warnsBeforeUnload = api.transport.warnBeforeUnload;
     this.outbox = new Outbox(state);
     this.flushes = new Flushes(state);
@@ -58,11 +68,21 @@ export class CopySession {
         api.transport.warn(`a change callback of ${this.label} failed: ${String(error)}`);
     this.changes = new ChangeDelivery(api.transport.exactFloats, report);
     this.snapshots = new SnapshotListeners(() => state.shown, report);
+    this.status = new StatusListeners(() => this.readStatus(), report);
   }
 
   /** Whether the program has never seen the copy. Its `open` call then reports errors as any other call would. */
   get isNew(): boolean {
-    return this.state.cursor === undefined;
+    return this.state.cursor === undefined && !this.isStored;
+  }
+
+  get refusedEdits(): readonly RefusedEdit[] {
+    return NO_REFUSED_EDITS;
+  }
+
+  /** While it is set, the copy sends no edits. */
+  get saveError(): Error|undefined {
+    return undefined;
   }
 
   get acceptsEdits(): boolean {
@@ -85,7 +105,7 @@ export class CopySession {
   /** Turns on the unload warning, unless the program has turned it off. */
   preferUnloadWarning(): void {
     this.warnsBeforeUnload ??= true;
-    this.updateUnloadWarning();
+    this.publishStatus();
   }
 
   async open(signal: AbortSignal|undefined): Promise<void> {
@@ -93,9 +113,7 @@ export class CopySession {
     const opening = transport.scope(signal);
     try {
       opening.signal.throwIfAborted();
-      const opened = new Promise<void>(resolve => this.onOpened = resolve);
-      this.link.add(this);
-      await this.withPatience(opened, opening.signal);
+      await this.connect(opening.signal);
       opening.signal.throwIfAborted();
     } catch (error) {
       this.stop(error);
@@ -104,7 +122,7 @@ export class CopySession {
       opening.dispose();
     }
     const beforeExit = () => void this.close().catch((error: unknown) => transport.warn(String(error)));
-    const exit = () => this.warnAboutPending("the process is exiting; await copy.close() first");
+    const exit = () => this.warnAboutLoss("the process is exiting; await copy.close() first");
     this.cleanups.push(transport.onClose(() => this.close()), atExit({beforeExit, exit}));
   }
 
@@ -117,14 +135,44 @@ export class CopySession {
     if (this.closing) throw this.closed;
   }
 
+  throwUnlessEditable(): void {
+    this.throwUnlessOpen();
+  }
+
+  /** A program that only polls the value learns of a failure through this error. */
+  throwUnlessReadable(): void {
+    if (this.state.pending.length === 0 && !this.isStored && !this.api.transport.tokens.canRenew) this.throwIfFailed();
+  }
+
+  discardRefused(_id: string): boolean {
+    return false;
+  }
+
+  async save(): Promise<void> {
+    throw new MoaiFlowError(`${this.label} has no store; pass {store} to state.copy, or call copy.flush()`);
+  }
+
+  /** Runs before each request that opens the copy. */
+  prepareOpening?(signal: AbortSignal): Promise<void>;
+  /** Runs once the outbox has made a request. The request is dropped if this resolves to false. */
+  prepareRequest?(): Promise<boolean>;
+  /** Runs after each failed connection. */
+  noteOutage?(): void;
+
+  noteDisconnected(): void {
+    this.outbox.isOpen = false;
+    this.isConnected = false;
+    this.publishStatus();
+  }
+
   /** Call it after an edit. It sends the pending edits soon. */
   submit(edit: Committed|undefined): EditHandle {
     const handle = this.handles.add(edit?.n);
     if (!edit) return handle;
     this.rejections.noteEdit(edit.n, currentHandler());
     this.link.wake(this);
-    this.updateUnloadWarning();
     this.updateViews(edit.steps);
+    this.publishStatus();
     this.snapshots.notifyIfChanged();
     return handle;
   }
@@ -145,35 +193,73 @@ export class CopySession {
   stop(reason: unknown): void {
     if (this.running.signal.aborted) return;
     this.running.abort(reason);
-    this.updateUnloadWarning();
+    this.isConnected = false;
     this.handles.abandon();
     this.updateViews([]);
     this.leaving = this.api.transport.track(this.link.remove(this));
     this.changes.end(reason === this.closed ? undefined : reason);
-    this.warnAboutPending(String(reason));
-    // The value now throws.
+    if (!this.isStored) this.warnAboutLoss(String(reason));
+    this.publishStatus();
+    // The value may now throw.
     if (reason !== this.closed) this.snapshots.notify();
   }
 
   /** Throws like `CopyState.receive`. */
   receive(update: Update): void {
     this.advance(update, () => {
-      const outcome = this.state.receive(update);
+      const outcome = this.decider.receive(update, performance.now());
       if (update.opened) this.outbox.noteOpened();
+      if (update.opened) this.isConnected = true;
       if (update.opened || update.reset) this.flushes.askAgain();
       return outcome;
     });
     this.snapshots.notifyIfChanged();
-    if (update.opened) this.onOpened?.();
+    this.publishStatus();
+    if (update.opened) this.noteOpened();
   }
 
   /** Rejects the oldest pending edit, which the hub cannot even read. */
   reject(rejection: Rejection): void {
-    this.advance({patch: []}, () => this.state.decide(rejection.n, rejection));
+    this.advance({patch: []}, () => this.decider.decide(rejection.n, rejection, performance.now()));
     this.snapshots.notifyIfChanged();
+    this.publishStatus();
   }
 
-  private get label(): string {
+  /** Takes the outcomes of edits. */
+  protected get decider(): Pick<Ledger, "receive"|"decide"> {
+    return this.state;
+  }
+
+  /** The number of edits that would be lost with the process. */
+  protected get volatileEdits(): number {
+    return this.state.pending.length;
+  }
+
+  /** Waits until the program can have the copy. */
+  protected connect(signal: AbortSignal): Promise<void> {
+    const opened = new Promise<void>(resolve => this.onOpened = resolve);
+    this.link.add(this);
+    return this.withPatience(opened, signal);
+  }
+
+  protected noteOpened(): void {
+    this.onOpened?.();
+  }
+
+  /** Runs after an update or a rejection, before the program hears of it. */
+  protected noteAdvance?(): void;
+
+  protected deliverRest(): Promise<void> {
+    return this.catchUp(undefined);
+  }
+
+  /** Waits for the work that `stop` has begun. */
+  protected async release(): Promise<void> {
+    await this.leaving;
+    for (const cleanup of this.cleanups) cleanup();
+  }
+
+  protected get label(): string {
     return `the copy of "${this.state.key}"`;
   }
 
@@ -185,8 +271,8 @@ export class CopySession {
     const mayBeSilent = changes.hasListeners && (patch.length === 0 || reset);
     const shown = mayBeSilent ? state.shown : undefined;
     const {decidedCount, rejected, steps: shownSteps} = change();
+    this.noteAdvance?.();
     this.updateViews(shownSteps, "hub");
-    this.updateUnloadWarning();
     const rejection = rejected && this.noteRejection(rejected);
     const oldestPending = state.pending[0]?.n ?? Infinity;
     this.handles.acceptBefore(oldestPending);
@@ -196,7 +282,7 @@ export class CopySession {
     const isOwn = decidedCount > 0;
     if (!changes.hasListeners) return;
     // A listener's previous value is the confirmed one, also after a reset.
-    const steps = reset ? state.diff(before, state.confirmed) : patch;
+    const steps = reset ? withJoinedTexts(before, state.diff(before, state.confirmed)) : patch;
     const hasNews = steps.length > 0 || lost.length > 0 || combined.length > 0 || rejection;
     if (!hasNews && isEqual(shown, state.shown)) return;
     const {cursor = "", confirmed} = state;
@@ -207,18 +293,17 @@ export class CopySession {
     const {pending} = this.state;
     try {
       // A copy that has nothing to deliver closes at once, even if the hub is down.
-      if (pending.length > 0 || this.flushes.count > 0) await this.catchUp(undefined);
+      if (pending.length > 0 || this.flushes.count > 0) await this.deliverRest();
     } catch (error) {
       if (pending.length > 0) throw error;
     } finally {
       this.stop(this.closed);
-      await this.leaving;
-      for (const cleanup of this.cleanups) cleanup();
+      await this.release();
     }
     this.rejections.reportAll();
   }
 
-  private async catchUp(signal: AbortSignal|undefined): Promise<void> {
+  protected async catchUp(signal: AbortSignal|undefined): Promise<void> {
     this.running.signal.throwIfAborted();
     let cancel: (() => void)|undefined;
     const done = new Promise<void>(resolve => cancel = this.flushes.add(resolve));
@@ -233,7 +318,7 @@ export class CopySession {
   }
 
   /** Gives up after a period in which no earlier edit was decided. The timer also keeps the process alive. */
-  private async withPatience(step: Promise<void>, signal: AbortSignal|undefined): Promise<void> {
+  protected async withPatience(step: Promise<void>, signal: AbortSignal|undefined): Promise<void> {
     const {patienceMs, timeoutMs} = this.api.transport;
     // A client that never retries still waits for one attempt.
     const limitMs = patienceMs || timeoutMs;
@@ -286,14 +371,21 @@ export class CopySession {
     for (const view of this.views) view(steps, source);
   }
 
-  /** A stopped copy cannot deliver its edits, however long the page stays open. */
-  private updateUnloadWarning(): void {
-    const isDelivering = this.state.pending.length > 0 && !this.running.signal.aborted;
-    this.unloadWarning.set(isDelivering && this.warnsBeforeUnload === true);
+  private readStatus(): CopyStatus {
+    const {reason} = this.running.signal;
+    const error = (reason === this.closed ? undefined : reason as Error | undefined) ?? this.saveError;
+    const unsavedEdits = this.isStored ? this.volatileEdits : 0;
+    return {connected: this.isConnected, pendingEdits: this.state.pending.length, unsavedEdits, error};
   }
 
-  private warnAboutPending(cause: string): void {
-    const {length} = this.state.pending;
+  protected publishStatus(): void {
+    // A stopped copy cannot deliver its edits, however long the page stays open.
+    this.unloadWarning.set(this.volatileEdits > 0 && !this.running.signal.aborted && this.warnsBeforeUnload === true);
+    this.status.notifyIfChanged();
+  }
+
+  protected warnAboutLoss(cause: string): void {
+    const length = this.volatileEdits;
     const edits = length === 1 ? "1 edit" : `${length} edits`;
     if (length > 0) this.api.transport.warn(`${edits} of "${this.state.key}" may be lost: ${cause}`);
   }

@@ -12,6 +12,7 @@ interface NodeModules {
   "node:http": typeof import("node:http");
   "node:https": typeof import("node:https");
   "node:module": typeof import("node:module");
+  "node:net": typeof import("node:net");
   "node:path": typeof import("node:path");
   "node:process": import("node:process").Process;
   "node:stream": typeof import("node:stream");

@@ -65,17 +65,19 @@ function childOf(parent: unknown, segment: string): unknown {
 }
 
 /** The position may be the end of the list. It is undefined for an ID that several items have. */
-function positionIn(list: readonly unknown[], segment: string): number|undefined {
+export function positionIn(list: readonly unknown[], segment: string): number|undefined {
   if (segment === "-") return list.length;
   if (isIndex(segment)) return Number(segment) <= list.length ? Number(segment) : undefined;
   if (!isItemId(segment)) return undefined;
-  const found = list.flatMap((item, index) => hasId(item, segment) ? [index] : []);
-  return found.length > 1 ? undefined : found[0] ?? list.length;
+  const id = segment.slice("id=".length);
+  const found = list.filter(item => hasId(item, id));
+  if (found.length > 1) return undefined;
+  return found.length === 0 ? list.length : list.indexOf(found[0]);
 }
 
-function hasId(item: unknown, segment: string): boolean {
+function hasId(item: unknown, wanted: string): boolean {
   const id = hasFields(item) ? item.id : undefined;
-  return (typeof id === "string" || typeof id === "bigint" || Number.isSafeInteger(id)) && segment === `id=${id}`;
+  return (typeof id === "string" || typeof id === "bigint" || Number.isSafeInteger(id)) && String(id) === wanted;
 }
 
 function hasFields(value: unknown): value is Record<string, unknown> {

@@ -3,6 +3,7 @@ import {Suspension} from "../platform/suspension.js";
 import {fromWire} from "../wire.js";
 import type {Endpoint} from "./endpoint.js";
 import {parseEvents, ServerEvent} from "./events.js";
+import type {Exchange} from "./exchange.js";
 import {Fault} from "./fault.js";
 import {mediaType} from "./response.js";
 import type {Request, Transport} from "./transport.js";
@@ -18,14 +19,17 @@ export async function*
     readEvents(transport: Transport, endpoint: Endpoint, plain: Request, signal: AbortSignal, onOpen?: () => void):
         AsyncGenerator<ServerEvent, never> {
   const request = {...plain, headers: {accept: "text/event-stream"}, marker: undefined, isUrgent: true};
-  const exchange = transport.start(endpoint, request, signal);
-  const suspension = new Suspension(() => exchange.close());
+  let latest: Exchange|undefined;
+  const suspension = new Suspension(() => latest?.close());
   try {
-    const response = await transport.head(exchange, request);
-    if (response.status !== 200 || mediaType(response) !== "text/event-stream") {
+    const {exchange, response} = await transport.tokens.authorize(signal, request, async token => {
+      latest?.close();
+      latest = transport.start(endpoint, request, token, signal);
+      const head = await transport.head(latest, request);
       // Without a marker, this throws the error that describes the response.
-      await transport.result(exchange, response, request);
-    }
+      if (head.status !== 200 || mediaType(head) !== "text/event-stream") await transport.result(latest, head, request);
+      return {exchange: latest, response: head};
+    });
     onOpen?.();
     yield* parseEvents(exchange.parts(response, request.timeoutMs ?? Math.max(transport.timeoutMs, MAX_SILENCE_MS)));
     throw new Fault(new Error("the stream was cut off"));
@@ -35,7 +39,7 @@ export async function*
     throw new Fault(new Error("the browser had suspended the page"));
   } finally {
     suspension.dispose();
-    exchange.close();
+    latest?.close();
   }
 }
 

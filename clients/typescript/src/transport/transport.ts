@@ -2,7 +2,7 @@ import {abortable, Liveness, Scope} from "../abort.js";
 import {Originals} from "../documents/originals.js";
 import {hasCode, HubError, MoaiFlowError, noteLostResponse} from "../errors.js";
 import type {JsonObject} from "../json.js";
-import {checkDuration, HubOptions} from "../options.js";
+import {checkDuration, ConnectOptions, DEFAULT_TIMEOUT_MS, HubOptions} from "../options.js";
 import type {HttpResponse} from "../platform/http.js";
 import {printable} from "../printable.js";
 import {Backoff} from "./backoff.js";
@@ -12,6 +12,7 @@ import {Fault} from "./fault.js";
 import {FolderHub, openFolder} from "./folder.js";
 import {Positions} from "./positions.js";
 import {interpret} from "./response.js";
+import {Tokens} from "./tokens.js";
 
 /** How to send a request. The client's options supply the defaults. */
 export interface Delivery extends Liveness {
@@ -48,7 +49,7 @@ export interface Request extends Delivery {
 
 /** Sends requests to one of several hubs, with retries and failover. */
 export class Transport {
-  readonly token: string;
+  readonly tokens: Tokens;
   readonly timeoutMs: number;
   readonly patienceMs: number;
   readonly exactFloats: boolean;
@@ -61,7 +62,6 @@ export class Transport {
   folderHub: FolderHub|undefined;
   private reopening: Promise<void>|undefined;
   private endpoints: readonly Endpoint[];
-  private readonly headers: Record<string, string> = {};
   private readonly closing = new AbortController();
   /** Aborted once a folder's hub is no longer worth a restart. */
   private readonly following = new AbortController();
@@ -69,11 +69,11 @@ export class Transport {
   private readonly closers = new Set<() => Promise<void>>();
   private current: Endpoint;
 
-  constructor(urls: string|readonly string[]|undefined, options: HubOptions) {
+  constructor(urls: string|readonly string[]|undefined, options: ConnectOptions) {
     this.endpoints = urls === undefined ? defaultEndpoints() : parseEndpoints(urls);
     if (!this.endpoints[0]) throw new TypeError("the list of hubs is empty; pass at least one URL");
     this.current = this.endpoints[0];
-    this.timeoutMs = checkDuration("timeoutMs", options.timeoutMs ?? 30_000, 1);
+    this.timeoutMs = checkDuration("timeoutMs", options.timeoutMs ?? DEFAULT_TIMEOUT_MS, 1);
     this.patienceMs = checkDuration("patienceMs", options.patienceMs ?? 30_000);
     this.exactFloats = options.exactFloats ?? false;
     this.warnBeforeUnload = options.warnBeforeUnload;
@@ -84,11 +84,7 @@ export class Transport {
     if (!["session", "linearizable", "stale"].includes(this.consistency)) {
       throw new TypeError(`consistency must be session, linearizable or stale, not "${this.consistency}"`);
     }
-    // A token that was read from a file may have a line break or a byte-order mark.
-    const token = options.token?.trim() ?? "";
-    if (/[^!-~]/.test(token)) throw new TypeError("the token is invalid; pass what 'moai-flow token create' printed");
-    if (token) this.headers.authorization = `Bearer ${token}`;
-    this.token = token;
+    this.tokens = new Tokens(options.token, this.timeoutMs);
   }
 
   get urls(): string[] {
@@ -144,19 +140,23 @@ export class Transport {
     }
   }
 
-  async sendOnce(endpoint: Endpoint, request: Request, signal: AbortSignal): Promise<JsonObject> {
-    const exchange = this.start(endpoint, request, signal);
-    try {
-      return await this.result(exchange, await this.head(exchange, request), request);
-    } finally {
-      exchange.close();
-    }
+  /** Makes one attempt, and a second one if the hub refuses a token that can be renewed. */
+  sendOnce(endpoint: Endpoint, request: Request, signal: AbortSignal): Promise<JsonObject> {
+    return this.tokens.authorize(signal, request, async token => {
+      const exchange = this.start(endpoint, request, token, signal);
+      try {
+        return await this.result(exchange, await this.head(exchange, request), request);
+      } finally {
+        exchange.close();
+      }
+    });
   }
 
   /** Starts one attempt. The caller must close the exchange. */
-  start(endpoint: Endpoint, request: Request, signal: AbortSignal): Exchange {
+  start(endpoint: Endpoint, request: Request, token: string, signal: AbortSignal): Exchange {
     const {method, path, body, isBackground, outlivesPage, consistency = this.consistency} = request;
-    const headers = {...this.headers, ...request.headers};
+    const headers = {...request.headers};
+    if (token) headers.authorization = `Bearer ${token}`;
     if (body !== undefined) headers["content-type"] = "application/json";
     if (isRead(request) && consistency !== "session") headers["moai-consistency"] = consistency;
     if (endpoint.hubId) headers["moai-hub"] = endpoint.hubId;
@@ -234,9 +234,13 @@ export class Transport {
     const {signal} = this.following;
     try {
       signal.throwIfAborted();
-      this.follow(await openFolder(hub, this.token, signal));
+      const grant = await this.tokens.get(signal);
+      const found = openFolder(hub, grant.token, signal);
+      // The command does not say whether the token was the cause.
+      found.catch(() => this.tokens.expire(grant));
+      this.follow(await found);
     } catch (error) {
-      if (!signal.aborted) this.warn(String(error));
+      if (!signal.aborted) this.warn(error instanceof Fault ? error.summary : String(error));
     }
   }
 }

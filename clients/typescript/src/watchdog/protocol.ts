@@ -10,7 +10,6 @@ export const MAX_BLOCKED_MS = 600_000;
 export interface Setup {
   urls: string[];
   folderHub: FolderHub|undefined;
-  token: string|undefined;
   swarm: string|undefined;
   agentId: string;
   leaseMs: number;
@@ -33,6 +32,12 @@ interface Drop {
   token: string;
 }
 
+/** The client's current token. The thread cannot call the program's token function. */
+interface Authorize {
+  kind: "authorize";
+  token: string;
+}
+
 export interface Failure {
   token: string;
   reason: string;
@@ -48,6 +53,6 @@ export interface Exit {
   isDone: Int32Array;
 }
 
-export type Command = Hold|Drop|Exit;
+export type Command = Authorize|Hold|Drop|Exit;
 
 export const sharedInteger = (): Int32Array => new Int32Array(new SharedArrayBuffer(4));

@@ -18,7 +18,7 @@ const limits = {
   timeoutMs: Math.max(intervalMs, 1000),
   patienceMs: intervalMs / 2
 };
-const api = new Api(new Transport(setup.urls, {token: setup.token}), setup.swarm);
+const api = new Api(new Transport(setup.urls, {}), setup.swarm);
 if (setup.folderHub) api.transport.follow(setup.folderHub);
 const tasks = new Tasks(api, agentId);
 /** The label of each task, by lease token. */
@@ -26,6 +26,7 @@ const held = new Map<string, string>();
 let renewedAt = -Infinity;
 
 parentPort.on("message", (command: Command) => {
+  if (command.kind === "authorize") api.transport.tokens.use(command.token);
   if (command.kind === "hold") held.set(command.token, command.label);
   if (command.kind === "drop") held.delete(command.token);
   if (command.kind === "exit") void endTasks(command);

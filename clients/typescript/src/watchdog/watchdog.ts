@@ -12,12 +12,13 @@ export class Watchdog {
   private readonly setup: Setup;
   private thread: Thread|undefined;
   private ticker: number|undefined;
+  private readonly authorize = (token: string) => this.send({kind: "authorize", token});
 
   constructor(private readonly api: Api, agentId: string, leaseMs: number) {
-    const {urls, folderHub, token} = api.transport;
+    const {urls, folderHub} = api.transport;
     const intervalMs = Math.max(50, Math.min(leaseMs / 6, 3000));
     const shared = {ticks: sharedInteger(), isClaiming: sharedInteger()};
-    this.setup = {urls, folderHub, token, swarm: api.swarm, agentId, leaseMs, intervalMs, ...shared};
+    this.setup = {urls, folderHub, swarm: api.swarm, agentId, leaseMs, intervalMs, ...shared};
   }
 
   hold(token: string, label: string): void {
@@ -49,6 +50,7 @@ export class Watchdog {
   }
 
   stop(): void {
+    this.api.transport.tokens.listeners.delete(this.authorize);
     clearInterval(this.ticker);
     void this.thread?.terminate();
   }
@@ -58,7 +60,7 @@ export class Watchdog {
   }
 
   private start(): void {
-    const {warn} = this.api.transport;
+    const {warn, tokens} = this.api.transport;
     const giveUp = (error: unknown) => {
       this.thread = undefined;
       const advice = "allow worker threads, and keep the moaiflow package out of your bundle";
@@ -72,6 +74,8 @@ export class Watchdog {
       this.thread.on("message", warn);
       this.thread.on("error", giveUp);
       this.thread.unref();
+      this.authorize(tokens.latest);
+      tokens.listeners.add(this.authorize);
     } catch (error) {
       giveUp(error);
     }

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import {execFile} from "node:child_process";
 import {once} from "node:events";
+import {mkdtempSync} from "node:fs";
 import http from "node:http";
+import {join} from "node:path";
 import {buffer} from "node:stream/consumers";
 import {after, test as nodeTest} from "node:test";
 import {setTimeout as sleep} from "node:timers/promises";
@@ -64,6 +66,20 @@ async function startProxy(t, intercept = () => false) {
   const bodies = suffix => requests.filter(each => each.url.endsWith(suffix)).map(each => JSON.parse(each.text));
   return {url: `http://127.0.0.1:${server.address().port}`, server, requests, bodies};
 }
+
+/** A proxy that drops all connections while it is offline, which it is at first. */
+export async function startSwitch(proxy) {
+  let isOnline = false;
+  const started = await proxy((_, response) => !isOnline && response.destroy());
+  const setOnline = value => {
+    isOnline = value;
+    if (!value) started.server.closeAllConnections();
+  };
+  return {...started, setOnline};
+}
+
+/** An empty folder, which is removed after the file's tests. */
+export const newFolder = () => mkdtempSync(join(realHub.folder, "store-"));
 
 export async function eventually(condition) {
   const deadline = performance.now() + 60_000;

@@ -1,3 +1,18 @@
+import {test} from "node:test";
+
+/** A test that runs `body` with `count` generators, and names the seed that fails. */
+export function seeded(count, name, body) {
+  test(name, () => {
+    for (let seed = 1; seed <= count; seed++) {
+      try {
+        body(new Random(seed));
+      } catch (cause) {
+        throw new Error(`seed ${seed} failed`, {cause});
+      }
+    }
+  });
+}
+
 /** A seeded generator (xorshift32), so that a failure can be replayed. */
 export class Random {
   constructor(seed) {

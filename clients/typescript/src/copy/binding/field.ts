@@ -32,6 +32,13 @@ export function checkField(field: TextField): HTMLTextAreaElement {
   throw new TypeError("copy.bindText needs a textarea, or an input of the type text, search, tel or password");
 }
 
+/** The element of the field's page that has the focus, also inside a shadow tree. */
+export function focusedElement(field: HTMLTextAreaElement): HTMLElement|undefined {
+  let focused = (field.getRootNode() as Document).activeElement ?? field.ownerDocument.activeElement;
+  while (focused?.shadowRoot?.activeElement) focused = focused.shadowRoot.activeElement;
+  return focused as HTMLElement | null ?? undefined;
+}
+
 export function selectionOf(field: HTMLTextAreaElement): Selection {
   return {start: field.selectionStart, end: field.selectionEnd};
 }

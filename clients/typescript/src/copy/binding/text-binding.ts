@@ -4,7 +4,7 @@ import {isTextStep, Patch, PatchMismatch, spliceOf} from "../state/patch.js";
 import {editText} from "../text-edits.js";
 import {applySplices, Splices} from "../values/splices.js";
 import {checkPointer, textAt} from "../values/texts.js";
-import {BindOptions, checkField, Selection, selectionOf, showText, spliceOfInput, TextField} from "./field.js";
+import {BindOptions, checkField, focusedElement, Selection, selectionOf, showText, spliceOfInput, TextField} from "./field.js";
 import {LineEnds} from "./line-ends.js";
 import {findSplices, invert, moveChanges, movePosition, refine} from "./text-changes.js";
 import {Direction, UndoHistory} from "./undo-history.js";
@@ -13,6 +13,7 @@ const HIDDEN_FRAME_MS = 250;
 const MAX_UNSHOWN_CHANGES = 1000;
 /** Adjacent inputs of one of these types are undone together. */
 const GROUPED_INPUTS = ["insertText", "deleteContentBackward", "deleteContentForward"];
+const HISTORY_INPUTS = new Map<string, Direction>([["historyUndo", "undo"], ["historyRedo", "redo"]]);
 
 const boundFields = new WeakSet<TextField>();
 
@@ -32,6 +33,8 @@ export class TextBinding {
   private cancelRender: (() => void)|undefined;
   private isComposing = false;
   private selectedBeforeInput: Selection|undefined;
+  /** The element in which the user has asked for an undo that the browser applies to this field. */
+  private undoOrigin: HTMLElement|undefined;
   /** Set while the binding edits the copy. It takes the place of finding out what has changed. */
   private onOwnEdit: (() => void)|undefined;
   /** Set while the binding, and not the page, has made the field read-only. */
@@ -42,7 +45,7 @@ export class TextBinding {
       private readonly options: BindOptions) {
     this.field = checkField(field);
     checkPointer(path);
-    session.throwIfFailed();
+    session.throwUnlessReadable();
     if (boundFields.has(field)) throw new TypeError("the field is already bound; unbind it first");
     boundFields.add(field);
     this.lineEnds = new LineEnds(field.type === "textarea");
@@ -66,8 +69,7 @@ export class TextBinding {
     const {field} = this;
     const options = {signal: this.listening.signal};
     field.addEventListener("beforeinput", event => this.prepareInput(event), options);
-    field.addEventListener(
-        "input", event => this.isComposing || this.takeInput((event as InputEvent).inputType), options);
+    field.addEventListener("input", event => this.finishInput(event as InputEvent), options);
     field.addEventListener("compositionstart", () => this.beginComposition(), options);
     field.addEventListener("compositionend", () => this.endComposition(), options);
     // A browser does not always report the end of a composition that a script or a click has cut short.
@@ -86,11 +88,13 @@ export class TextBinding {
     this.onOwnEdit = undefined;
     if (onOwnEdit) {
       onOwnEdit();
-    } else if (this.text !== text) {
+    } else if (this.text !== text || steps?.some(step => step.path === this.path)) {
       for (const splices of this.changesOf(steps ?? [], stored, text) ?? [findSplices(text, this.text)]) {
         this.history.noteForeign(splices);
         this.unshown.push(splices);
       }
+      if (this.unshown.length > MAX_UNSHOWN_CHANGES) this.render();
+      // A composition keeps the field from rendering.
       if (this.unshown.length > MAX_UNSHOWN_CHANGES) this.unshown = [findSplices(this.displayed, this.text)];
     }
     // Each change of the field costs a layout. One for each token of a stream could leave no time for typing.
@@ -127,14 +131,37 @@ export class TextBinding {
 
   private lock(isLocked: boolean): void {
     if (isLocked === this.isLocked || (isLocked && this.field.readOnly)) return;
-    this.field.readOnly = this.isLocked = isLocked;
+    this.isLocked = isLocked;
+    this.field.readOnly = isLocked;
   }
 
   private prepareInput(event: InputEvent): void {
-    if (event.inputType === "historyUndo") return this.travel("undo", event);
-    if (event.inputType === "historyRedo") return this.travel("redo", event);
+    const direction = HISTORY_INPUTS.get(event.inputType);
+    const focused = focusedElement(this.field);
+    if (direction && focused === this.field) return this.travel(direction, event);
+    this.undoOrigin = direction && focused;
+    if (!this.isComposing) this.noteSelection();
+  }
+
+  private finishInput({inputType}: InputEvent): void {
     if (this.isComposing) return;
-    this.noteSelection();
+    if (HISTORY_INPUTS.has(inputType)) return this.revertBrowserUndo();
+    this.takeInput(inputType);
+  }
+
+  /**
+   * A browser has one history for the whole page, so an undo in another input can reach this field's entries.
+   * Cancelling it would leave the entry in the way of the older ones. So the browser applies it, and this reverts it.
+   */
+  private revertBrowserUndo(): void {
+    const {field, selectedBeforeInput: selected} = this;
+    showText(field, this.displayed, []);
+    if (selected) field.setSelectionRange(selected.start, selected.end);
+    // The browser has moved the focus here, where the next undo would change the shared text.
+    if (this.undoOrigin) field.blur();
+    this.undoOrigin?.focus();
+    this.undoOrigin = undefined;
+    this.selectedBeforeInput = undefined;
   }
 
   private noteSelection(): void {
@@ -188,9 +215,11 @@ export class TextBinding {
 
   /** Applies splices of `text` to the copy. `onApplied` runs before the copy's subscribers, which may edit again. */
   private edit(splices: Splices, onApplied: () => void, onRefused?: () => void): void {
-    const {session, path, stored} = this;
+    const {session, path, stored, text} = this;
     const {onError = error => session.warn(`the input at "${path}" was undone: ${String(error)}`)} = this.options;
-    this.onOwnEdit = onApplied;
+    // The copy records the rest of a refused run without showing it.
+    const onRecorded = () => this.text === text && applySplices(text, splices) !== text ? onRefused?.() : onApplied();
+    this.onOwnEdit = onRecorded;
     try {
       editText(session, path, splices.map(splice => this.lineEnds.storedSplice(stored, splice)));
     } catch (error) {
@@ -200,7 +229,7 @@ export class TextBinding {
       return onError(error);
     }
     // The copy does not report an edit that changes nothing.
-    if (this.onOwnEdit === onApplied) this.follow([]);
+    if (this.onOwnEdit === onRecorded) this.follow([]);
   }
 }
 

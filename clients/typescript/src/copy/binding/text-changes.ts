@@ -1,12 +1,7 @@
 // Moves carets and unsent input past other changes of a text. Unlike the steps of the protocol, these never collide.
 
-import {splitsPair} from "../values/offsets.js";
-import {Splice, spliceBetween, Splices} from "../values/splices.js";
-
-// These bound the search for unchanged parts inside a replaced range.
-const ANCHOR_LENGTHS = [32, 8, 3];
-const PROBES_PER_LENGTH = 8;
-const MAX_SEARCHED_LENGTH = 4_000_000;
+import {shifted, Splice, Splices} from "../values/splices.js";
+import {compareTexts} from "../values/text-diff.js";
 
 type Side = "before"|"after";
 
@@ -64,42 +59,12 @@ export function invert(text: string, splices: Splices): Splices {
   });
 }
 
-/** Finds a change between two texts. A caret between two changed places then stays at its characters. */
+/** For a change that has no steps. A caret between two changed places then stays at its characters. */
 export function findSplices(before: string, after: string): Splices {
-  return refine(before, {start: 0, end: before.length, text: after});
+  return compareTexts(before, after, false);
 }
 
-/** Splits a splice of `text` at the parts that it does not really change. */
+/** Narrows a replacement, which can be a whole word, or an older client's whole rewrite, to what it changes. */
 export function refine(text: string, whole: Splice): Splices {
-  if (whole.start === whole.end || whole.text === "") return [whole];
-  const splices: Splice[] = [];
-  let budget = MAX_SEARCHED_LENGTH;
-  const split = (offset: number, before: string, after: string) => {
-    if (before === after) return;
-    const {start, end, text: added} = spliceBetween(before, after);
-    const removed = before.slice(start, end);
-    // The constant also limits the number of splices, and so the depth of this recursion.
-    budget -= removed.length + added.length + 10_000;
-    const anchor = budget > 0 ? findAnchor(removed, added) : undefined;
-    if (!anchor) return void splices.push({start: offset + start, end: offset + end, text: added});
-    const [inRemoved, inAdded] = anchor;
-    split(offset + start, removed.slice(0, inRemoved), added.slice(0, inAdded));
-    split(offset + start + inRemoved, removed.slice(inRemoved), added.slice(inAdded));
-  };
-  split(whole.start, text.slice(whole.start, whole.end), whole.text);
-  return splices;
-}
-
-/** Returns the indexes of a piece that each text has exactly once. */
-function findAnchor(before: string, after: string): [number, number]|undefined {
-  for (const length of ANCHOR_LENGTHS.filter(each => each <= before.length)) {
-    for (let probe = 0; probe <= PROBES_PER_LENGTH; probe++) {
-      const index = Math.round((before.length - length) * probe / PROBES_PER_LENGTH);
-      const piece = before.slice(index, index + length);
-      const found = after.indexOf(piece);
-      if (found < 0 || splitsPair(before, index) || after.includes(piece, found + 1)) continue;
-      if (before.indexOf(piece) === before.lastIndexOf(piece)) return [index, found];
-    }
-  }
-  return undefined;
+  return findSplices(text.slice(whole.start, whole.end), whole.text).map(splice => shifted(splice, whole.start));
 }

@@ -1,6 +1,7 @@
 import {onAbort} from "../../abort.js";
 import type {Api} from "../../api.js";
 import {errorFor, hasCode, HubError, MoaiFlowError} from "../../errors.js";
+import {isNode} from "../../platform/node-modules.js";
 import type {Endpoint} from "../../transport/endpoint.js";
 import type {ServerEvent} from "../../transport/events.js";
 import {Fault} from "../../transport/fault.js";
@@ -11,7 +12,7 @@ import type {Update} from "../state/messages.js";
 import {PatchMismatch} from "../state/patch.js";
 import {BufferingProbe} from "./buffering-probe.js";
 import {RequestLoop} from "./request-loop.js";
-import {Reconnect} from "./reconnect.js";
+import {Handover, Reconnect} from "./reconnect.js";
 import {SharedStream, StreamReader} from "./shared-stream.js";
 
 // The range of the hub's `heartbeat_ms`.
@@ -28,6 +29,7 @@ interface EventData extends Update {
   copies: string[];
   requestId: string;
   reason: string;
+  replaced?: boolean;
 }
 
 /** One event stream, and the requests that belong to it. */
@@ -58,7 +60,7 @@ export class Connection {
   async run(): Promise<void> {
     const {transport, swarm} = this.api;
     const reader: StreamReader = {
-      connect: (stream, signal) => readEvents(transport, this.endpoint, this.requestFor(stream), signal),
+      connect: (stream, signal) => this.readOwnStream(stream, signal),
       onReady: stream => {
         this.probe.cancel();
         this.requests.start(stream);
@@ -67,19 +69,30 @@ export class Connection {
       hasCopies: () => this.sessions.size > 0,
     };
     try {
-      new SharedStream([this.endpoint.url, swarm, transport.token, this.timeoutMs], reader, this.running).start();
+      const {token} = await transport.tokens.get(this.running.signal, {isBackground: true});
+      this.running.signal.throwIfAborted();
+      new SharedStream([this.endpoint.url, swarm, token, this.timeoutMs], reader, this.running).start();
       await new Promise((_, reject) => onAbort(this.running.signal, () => reject(this.running.signal.reason)));
     } catch (error) {
       throw this.requests.hasStarted ? error : this.explainFailedStart(error);
     } finally {
       this.probe.cancel();
       this.running.abort();
-      for (const session of this.sessions.values()) session.outbox.isOpen = false;
+      for (const session of this.sessions.values()) session.noteDisconnected();
     }
   }
 
   end(reason: unknown): void {
     this.running.abort(reason);
+  }
+
+  private readOwnStream(stream: string, signal: AbortSignal): AsyncIterable<ServerEvent> {
+    const {transport} = this.api;
+    const token = transport.tokens.latest;
+    return readEvents(transport, this.endpoint, this.requestFor(stream), signal, () => {
+      // Tabs meet on a channel that is named after their token, so this stream must not appear on the old token's.
+      if (!isNode() && transport.tokens.latest !== token) throw new Handover("the token was renewed");
+    });
   }
 
   private explainFailedStart(error: unknown): unknown {
@@ -103,7 +116,7 @@ export class Connection {
     const event = decodeEvent<EventData>(data, true);
     if (name === "update") this.update(event);
     if (name === "sync") this.requests.confirm(event.requestId, event.copies);
-    if (name === "end") throw this.errorAtEnd(event.reason);
+    if (name === "end") throw this.errorAtEnd(event);
   }
 
   private update(update: EventData): void {
@@ -113,7 +126,8 @@ export class Connection {
     let mismatch: PatchMismatch|undefined;
     for (const id of update.copies) {
       const session = this.sessions.get(id);
-      if (!session) continue;
+      // On a shared stream, a stored ID can still be open for the tab that had it before.
+      if (!session || (session.isStored && !session.outbox.isOpen && !update.opened)) continue;
       try {
         session.receive(update);
         this.hasOpenedCopies = true;
@@ -129,7 +143,9 @@ export class Connection {
     if (mismatch) throw new Reconnect(mismatch.message);
   }
 
-  private errorAtEnd(reason: string): HubError|Fault {
+  private errorAtEnd({reason, replaced}: EventData): Error|Fault {
+    if (reason === "revoked" && !replaced && this.api.transport.tokens.canRenew)
+      return new Handover("the token has ended");
     if (reason !== "deleted" && reason !== "revoked")
       return new Fault(new Error(`the hub ended the stream: ${reason}`));
     const request = describe(this.endpoint, this.requestFor(this.requests.stream));

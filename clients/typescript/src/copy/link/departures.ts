@@ -8,12 +8,14 @@ const MAX_COPIES_PER_REQUEST = 1000;
 
 /** The agent of some copies, or the stream of some read-only copies. */
 type Owner = {
-  agentId: string
+  agentId: string|undefined,
+  /** Only suspends the copies that are open on this stream. */
+  suspendOn?: string
 }|{stream: string};
 
 interface Batch {
   copies: string[];
-  sent: Promise<unknown>;
+  sent: Promise<boolean>;
 }
 
 /** Tells the hub about closed copies, in one attempt. The copies that close during one request form the next batch. */
@@ -26,13 +28,16 @@ export class Departures {
 
   constructor(private readonly api: Api) {}
 
-  /** @param opening The request that opens the copy, if it may still be in flight. */
-  async add(owner: Owner, id: string, opening: Promise<unknown>|undefined): Promise<void> {
+  /**
+   * Resolves to whether the hub has been told.
+   * @param opening The request that opens the copy, if it may still be in flight.
+   */
+  async add(owner: Owner, id: string, opening: Promise<unknown>|undefined): Promise<boolean> {
     if (opening) await waitAtMost(CLOSE_TIMEOUT_MS, opening);
-    await this.enqueue(owner, id);
+    return this.enqueue(owner, id);
   }
 
-  private enqueue(owner: Owner, id: string): Promise<unknown> {
+  private enqueue(owner: Owner, id: string): Promise<boolean> {
     const name = JSON.stringify(owner);
     const known = this.batches.get(name);
     if (known && known.copies.length < MAX_COPIES_PER_REQUEST) {
@@ -43,14 +48,14 @@ export class Departures {
     const {faults} = this;
     const sent = this.newest.then(async () => {
       if (this.batches.get(name)?.copies === copies) this.batches.delete(name);
-      if (faults === this.faults) await this.send(owner, copies);
+      return faults === this.faults && this.send(owner, copies);
     });
     this.newest = sent;
     this.batches.set(name, {copies, sent});
     return sent;
   }
 
-  private async send(owner: Owner, copies: string[]): Promise<void> {
+  private async send(owner: Owner, copies: string[]): Promise<boolean> {
     const {transport} = this.api;
     const delivery = {timeoutMs: CLOSE_TIMEOUT_MS, isUrgent: true, outlivesPage: true};
     try {
@@ -59,8 +64,10 @@ export class Departures {
           this.api.request("POST ~/copies/close", {body: {...owner, copies}}, delivery);
       // `call` would start a folder's hub again, only to tell it this.
       await transport.sendOnce(transport.endpoint, request, new AbortController().signal);
+      return true;
     } catch (error) {
       if (error instanceof Fault) this.faults++;
+      return false;
     }
   }
 }

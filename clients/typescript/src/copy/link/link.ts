@@ -51,17 +51,19 @@ export class CopyLink {
   /** Resolves once the hub has been told, or a brief attempt has failed. */
   async remove(session: CopySession): Promise<void> {
     if (!this.sessions.delete(session.id)) return;
-    const {connection} = this;
-    // A request that opens the copy must not arrive after the one that closes it.
-    const opening = connection?.requests.forget(session);
-    const {agentId} = session;
-    // A read-only copy ends with its stream.
-    const stream = connection?.requests.stream;
-    const owner = agentId !== undefined ? {agentId} : stream ? {stream} : undefined;
-    if (owner && (!session.isNew || opening)) await this.departures.add(owner, session.id, opening);
+    await this.depart(session);
     if (this.sessions.size > 0) return;
     this.connection?.end(new Reconnect("it has no copies"));
     this.pause?.abort();
+  }
+
+  /** Suspends a stored copy's ID, and opens the copy under the next. */
+  changeId(session: CopySession, id: string): void {
+    if (!this.sessions.delete(session.id)) return;
+    void this.api.transport.track(this.depart(session));
+    session.id = id;
+    session.outbox.isOpen = false;
+    this.add(session);
   }
 
   /** The copy may have something to send. */
@@ -74,6 +76,24 @@ export class CopyLink {
     this.wake(session);
     this.connection?.requests.hurry();
     this.pause?.abort();
+  }
+
+  private async depart(session: CopySession): Promise<void> {
+    const {connection} = this;
+    const {agentId, id} = session;
+    // A request that opens the copy must not arrive after the one that closes it.
+    const opening = connection?.requests.forget(session);
+    const stream = connection?.requests.stream;
+    if (session.isStored) {
+      // A backup may still have edits of this ID, so it is never closed. A hub up to 0.6.0 cannot suspend it, and would
+      // keep it open for as long as the stream lasts.
+      const isGone = !opening || await this.departures.add({agentId, suspendOn: stream}, id, opening);
+      if (!isGone) connection?.end(new Handover("the hub has not suspended a copy"));
+      return;
+    }
+    // A read-only copy ends with its stream.
+    const owner = agentId !== undefined ? {agentId} : stream ? {stream} : undefined;
+    if (owner && (!session.isNew || opening)) await this.departures.add(owner, id, opening);
   }
 
   private async run(): Promise<void> {
@@ -126,6 +146,7 @@ export class CopyLink {
       transport.warn(`reconnecting the stream from ${endpoint.url}: ${fault.summary}${advice}`);
     }
     this.outage = fault;
+    for (const session of sessions) session.noteOutage?.();
     return fault;
   }
 }

@@ -65,7 +65,9 @@ export class RequestLoop {
   forget(session: CopySession): Promise<unknown>|undefined {
     this.unopened.delete(session);
     this.due.delete(session);
-    return this.openings.get(session);
+    const opening = this.openings.get(session);
+    this.openings.delete(session);
+    return opening;
   }
 
   wake(session: CopySession): void {
@@ -123,9 +125,17 @@ export class RequestLoop {
     return this.openAll(first.agentId, batch);
   }
 
-  private async openAll(agentId: string|undefined, batch: CopySession[]): Promise<void> {
-    const copies = batch.map(({id, state, outbox}) => ({copyId: id, stateKey: state.key, ...outbox.opening()}));
+  private async openAll(agentId: string|undefined, wanted: CopySession[]): Promise<void> {
+    let batch = wanted;
+    let ids: string[];
     try {
+      for (const session of wanted) {
+        if (session.prepareOpening) await session.prepareOpening(this.running.signal);
+      }
+      batch = wanted.filter(session => this.unopened.has(session));
+      if (batch.length === 0) return;
+      ids = batch.map(session => session.id);
+      const copies = batch.map(({id, state, outbox}) => ({copyId: id, stateKey: state.key, ...outbox.opening()}));
       const body = {stream: this.stream, copies};
       const sent = this.send(
           agentId === undefined ? this.api.request("POST ~/copies/watch", {body}, DELIVERY) :
@@ -133,21 +143,22 @@ export class RequestLoop {
       for (const session of batch) this.openings.set(session, sent);
       await sent;
     } catch (error) {
-      if (isTransient(error)) throw error;
+      if (isTransient(error) || this.running.signal.aborted) throw error;
       for (const session of batch) this.suspects.add(session);
       if (batch.length === 1) batch[0]?.stop(error);
       return;
     }
-    for (const session of batch) this.unopened.delete(session);
-    this.expectOpenings(batch);
+    // The opening's update can arrive before the response, and move a stored copy to its next ID.
+    for (const session of batch.filter((each, index) => each.id === ids[index])) this.unopened.delete(session);
+    this.expectOpenings(ids);
   }
 
-  private expectOpenings(batch: CopySession[]): void {
+  private expectOpenings(ids: string[]): void {
     const {timeoutMs} = this.api.transport;
     const unsubscribe =
         onAbort(this.running.signal, after(timeoutMs, () => {
                   unsubscribe();
-                  if (batch.every(session => session.outbox.isOpen || !this.sessions.has(session.id))) return;
+                  if (ids.every(id => this.sessions.get(id)?.outbox.isOpen ?? true)) return;
                   this.running.abort(new Fault(new Error(`the hub did not open a copy within ${timeoutMs} ms`)));
                 }, DELIVERY));
   }
@@ -165,7 +176,7 @@ export class RequestLoop {
     let wakeInMs = Infinity;
     for (const session of this.due) {
       const {id, outbox, flushes} = session;
-      if (!outbox.isOpen || !this.sessions.has(id) || !(flushes.hasRequest || outbox.hasRequest)) {
+      if (!outbox.isOpen || !this.sessions.has(id) || session.saveError || !(flushes.hasRequest || outbox.hasRequest)) {
         this.due.delete(session);
         continue;
       }
@@ -196,6 +207,7 @@ export class RequestLoop {
     const {outbox} = session;
     const request = outbox.request(performance.now());
     const n = request.edits[0]?.n ?? 0;
+    if (session.prepareRequest && !await session.prepareRequest()) return;
     try {
       const {accepted} = await this.post(session, request);
       if (accepted < n) throw new Fault(new Error("the hub has decided none of the edits"));

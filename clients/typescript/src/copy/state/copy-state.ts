@@ -3,20 +3,26 @@ import type {AppliedOperation} from "../../generated/responses.js";
 import type {Json} from "../../json.js";
 import type {CrdtType} from "../../resolution.js";
 import {checkDepth, SizeGauge} from "../values/limits.js";
+import {offsetAt} from "../values/offsets.js";
 import {applySplices, Splices} from "../values/splices.js";
 import {withText} from "../values/texts.js";
 import {Maybe, segmentsOf, valueAt} from "../values/tree.js";
+import {AppendEnds} from "./append-ends.js";
 import {Holds, pathsHeldBy} from "./holds.js";
-import type {Rejection, Update} from "./messages.js";
-import {movePatch} from "./moving.js";
+import {LatestRun} from "./latest-run.js";
+import type {EditRules, Rejection, Update} from "./messages.js";
 import {CopyKind, Rules, rulesOf} from "./operations.js";
-import {applyPatch, diff, Patch, soleTextStep, Step, textStep, tryPatch} from "./patch.js";
+import {applyPatch, diff, inverseOf, Patch, soleTextStep, Step, textStep, tryPatch, withTypedSteps} from "./patch.js";
 import {PendingEdit, PendingEdits, ReplayedEdit} from "./pending-edits.js";
 import {Policy} from "./policy.js";
 import {RunEnd} from "./run-end.js";
+import {Showing, ShownValue} from "./shown-value.js";
+import {partsOf} from "./update-parts.js";
 
 const MAX_PENDING_EDITS = 10_000;
 const MAX_OPERATIONS = 9999;
+
+const previewsOf = (edits: PendingEdit[]) => edits.flatMap(edit => edit.preview ?? []);
 
 /** What an edit began with, and what has happened to the copy since. */
 export interface OpenDraft {
@@ -44,6 +50,20 @@ export interface Committed {
   steps?: Patch;
 }
 
+/** Text to add to the string at `path`. `pattern` is that path with `*` for each list index. */
+export interface Append {
+  path: string;
+  pattern: string;
+  text: string;
+  newRun: boolean;
+}
+
+/** How an append differs from an editor's other insertions. */
+interface AppendTraits {
+  rules: EditRules;
+  continues: boolean;
+}
+
 /** What a copy knows: the hub's value at a cursor, and the edits that this value lacks. It has no I/O and no clock. */
 export class CopyState {
   confirmed: Maybe;
@@ -58,16 +78,16 @@ export class CopyState {
   private readonly drafts = new Set<OpenDraft>();
   private readonly size: SizeGauge;
   private readonly runEnd = new RunEnd();
-  /** The confirmed value with the previews of the pending edits. */
-  private previewed: Maybe;
-  /** The same, except at the paths that edits without a preview hold. */
-  private visible: Maybe;
+  private readonly latestRun = new LatestRun();
+  private readonly appendEnds = new AppendEnds();
+  private readonly view: ShownValue;
   /** A counter or a set applies its pending operations only when it is read. */
   private isStale = false;
 
   constructor(readonly key: string, readonly kind: CopyKind) {
     this.rules = rulesOf(kind);
     this.size = new SizeGauge(key);
+    this.view = new ShownValue(this.edits, kind === "document", (before, after) => this.diff(before, after));
   }
 
   /** The confirmed value with the pending edits. */
@@ -77,11 +97,11 @@ export class CopyState {
 
   get shownOrAbsent(): Maybe {
     if (this.isStale) {
-      this.visible =
+      this.view.visible =
           this.rules.apply?.(this.orEmpty(this.confirmed), this.pending.flatMap(edit => edit.operations ?? []));
       this.isStale = false;
     }
-    return this.visible;
+    return this.view.visible;
   }
 
   get pending(): readonly PendingEdit[] {
@@ -116,7 +136,7 @@ export class CopyState {
 
   /** The caller must pass the draft to `dropDraft` in the end. */
   beginDraft(): OpenDraft {
-    const began = this.rules.apply ? this.shown : this.visible;
+    const began = this.rules.apply ? this.shown : this.view.visible;
     const draft = {began, cursor: this.cursor, changed: new Holds(), undone: new Holds()};
     this.drafts.add(draft);
     return draft;
@@ -130,7 +150,7 @@ export class CopyState {
    * Adds the draft's edit. Returns undefined if it changes nothing, and throws if the hub would not accept it.
    * @param exact An editor's steps, which take the place of the diff.
    */
-  commit(draft: OpenDraft, edited: Json, now: number, exact?: Patch): Committed|undefined {
+  commit(draft: OpenDraft, edited: Json, now: number, exact?: Patch, append?: AppendTraits): Committed|undefined {
     const {rules, subject} = this;
     if (!rules.fits(edited)) throw new TypeError(`the value of ${subject} must be ${rules.shape}`);
     if (rules.subtract) checkDepth(subject, edited);
@@ -146,7 +166,7 @@ export class CopyState {
     }
     if (operations && rules.apply) return this.addOperations(draft, operations, now);
     const steps = patch && draft.began !== undefined ? patch : this.diff(draft.began, edited);
-    return this.addPatch(draft, steps, edited, now);
+    return this.addToRefusedRun(exact, now, append?.rules) ?? this.addPatch(draft, steps, edited, now, append);
   }
 
   /** Like `commit`, for splices of `text`, which the copy shows at `path`. A typed text keeps their exact offsets. */
@@ -163,25 +183,76 @@ export class CopyState {
     return this.commit(draft, applyPatch(draft.began, steps) as Json, now, steps);
   }
 
-  /** Throws a `PatchMismatch` if the patch does not fit, and a `HubError` if the type does not. */
-  receive({cursor, patch, reset, crdtType, decided = 0, rejection, policy}: Update): Outcome {
+  /** Like `commit`, for an append. The path must have a string, or room for one. */
+  commitAppend({path, pattern, text, newRun}: Append, now: number): Committed|undefined {
+    if (newRun) {
+      this.appendEnds.forget(path);
+      this.latestRun.end();
+    }
+    if (text === "") return undefined;
+    const draft = this.beginDraft();
+    this.dropDraft(draft);
+    const current = valueAt(draft.began, path);
+    const exists = typeof current === "string";
+    const end = this.appendEnds.offsetIn(path, now);
+    const step = {path, at: exists ? end ?? offsetAt(current, current.length) : 0, old: "", new: text};
+    const edited = exists ? applyPatch(draft.began, [step]) as Json : withText(draft.began, path, text);
+    if (this.kind !== "document") return this.commit(draft, edited, now);
+    const rules: EditRules = {[pattern]: "text"};
+    this.policy.noteRules(rules);
+    const committed =
+        this.commit(draft, edited, now, exists ? [step] : undefined, {rules, continues: end !== undefined});
+    if (committed?.steps?.length) this.appendEnds.noteAppend(step, now);
+    return committed;
+  }
+
+  /**
+   * Shows a store's value and edits in a new copy.
+   * @param start The value that the first edit's `from` starts at.
+   */
+  restore(confirmed: Maybe, start: Maybe, edits: readonly PendingEdit[]): void {
+    this.confirmed = confirmed;
+    for (const edit of edits) this.policy.noteRules(edit.rules);
+    this.view.restore(confirmed, start, edits, this.policy.isTyped);
+    this.isStale = this.rules.apply !== undefined;
+  }
+
+  /**
+   * Throws a `PatchMismatch` if the patch does not fit, and a `HubError` if the type does not.
+   * @param now By the clock that times the edits.
+   */
+  receive(update: Update, now: number): Outcome {
+    const {cursor, reset, crdtType, policy} = update;
     if (crdtType) this.checkType(crdtType);
-    const before = this.confirmed;
+    const parts = partsOf(update);
+    const result = this.patched(reset ? undefined : this.confirmed, parts.flatMap(part => part.patch));
+    this.needsWhole &&= !reset;
+    this.cursor = cursor;
+    if (policy) this.policy = new Policy(policy, this.policy);
+    const outcomes = parts.map(({patch, decided = 0, rejection}, index) => {
+      const before = this.confirmed;
+      this.confirmed = index === parts.length - 1 ? result : applyPatch(before, patch);
+      return this.advance(decided, rejection, before, reset ? undefined : patch, now);
+    });
+    return {
+      decidedCount: outcomes.reduce((sum, each) => sum + each.decidedCount, 0),
+      rejected: outcomes.find(each => each.rejected)?.rejected,
+      steps: this.kind === "document" ? outcomes.flatMap(each => each.steps ?? []) : undefined,
+    };
+  }
+
+  /** Removes the edits up to `n` without an update, and undoes the rejected ones. */
+  decide(n: number, rejection: Rejection|undefined, now: number): Outcome {
+    return this.advance(n, rejection, this.confirmed, [], now);
+  }
+
+  private patched(value: Maybe, patch: Patch): Maybe {
     try {
-      this.confirmed = applyPatch(reset ? undefined : before, patch);
+      return applyPatch(value, patch);
     } catch (error) {
       this.needsWhole = true;
       throw error;
     }
-    this.needsWhole &&= !reset;
-    this.cursor = cursor;
-    if (policy) this.policy = new Policy(policy);
-    return this.advance(decided, rejection, before, reset ? undefined : patch);
-  }
-
-  /** Removes the edits up to `n` without an update, and undoes the rejected ones. */
-  decide(n: number, rejection: Rejection|undefined): Outcome {
-    return this.advance(n, rejection, this.confirmed, []);
   }
 
   private get subject(): string {
@@ -189,30 +260,37 @@ export class CopyState {
   }
 
   /** @param patch Leads from `before` to the confirmed value, if it is given. */
-  private advance(n: number, rejection: Rejection|undefined, before: Maybe, patch: Patch|undefined): Outcome {
+  private advance(n: number, rejection: Rejection|undefined, before: Maybe, patch: Patch|undefined, now: number):
+      Outcome {
     const {edits} = this;
     const isRejected = (edit: PendingEdit) => rejection && rejection.first <= edit.n && edit.n <= rejection.n;
     const rejected = rejection && this.describeRejected(rejection);
-    const wasHeld = !edits.holds.isEmpty;
     const taken = edits.takeUpTo(Math.max(n, rejection?.n ?? 0));
     // The edits that built on a marked edit were marked with it.
     const undone = taken.filter(edit => (isRejected(edit) || edit.isContested) && !edit.followsRejected);
-    if (undone.length > 0) {
-      const paths = edits.markFollowers(undone.flatMap(edit => edit.paths));
-      for (const draft of this.drafts) draft.undone.add(paths);
-    }
+    const marked = undone.length > 0 ? edits.markFollowers(undone.flatMap(edit => edit.paths)) : [];
+    for (const draft of this.drafts) draft.undone.add([...undone, ...marked].flatMap(edit => edit.paths));
     const outcome = {decidedCount: taken.length, rejected};
     if (this.kind !== "document") {
       this.size.noteChange(undefined);
       this.isStale = this.rules.apply !== undefined;
-      if (!this.isStale) this.visible = edits.holds.overlay(this.confirmed, this.visible);
+      if (!this.isStale) this.view.visible = edits.holds.overlay(this.confirmed, this.view.visible);
       return outcome;
     }
-    const accepted = taken.flatMap(edit => isRejected(edit) ? [] : edit.preview ?? []);
-    const foreign = taken.length === 0 && patch ? patch : this.foreignSteps(before, accepted);
-    const steps = this.showForeign(foreign, wasHeld || undone.length > 0);
+    if (rejected && rejection.code === "merge_conflict") this.latestRun.noteConflict(rejection.n, now);
+    // The author can type another key before the hub rejects the followers of a contested edit.
+    if (undone.some(edit => edit.isContested)) this.latestRun.noteConflict(marked.at(-1)?.n ?? 0, now);
+    const accepted = taken.filter(edit => !isRejected(edit));
+    this.runEnd.passContest(accepted.at(-1), this.pending[0]);
+    const foreign = taken.length === 0 && patch ? withTypedSteps(patch, this.policy.isTyped) :
+                                                  this.foreignSteps(before, previewsOf(accepted));
+    const moved = foreign.flatMap(step => edits.movePast(step, this.policy.isTyped) ?? []);
+    const undoing = inverseOf(previewsOf([...taken.filter(isRejected), ...marked]));
+    const released = [...taken, ...marked].flatMap(edit => edit.preview || edit.followsRejected ? [] : edit.paths);
+    const steps = this.view.showUpdate(this.confirmed, moved, {undoing, released});
     this.size.noteChange(steps);
     this.runEnd.noteUpdate(steps);
+    this.appendEnds.noteUpdate(steps);
     return {...outcome, steps};
   }
 
@@ -232,81 +310,59 @@ export class CopyState {
     return this.diff(expected ? expected.value : before, this.confirmed);
   }
 
-  /**
-   * Moves the previews, and returns how the shown value changes.
-   * @param hasOtherChanges Whether the shown value may also change because edits were undone or have released paths.
-   */
-  private showForeign(foreign: Patch, hasOtherChanges: boolean): Patch {
-    const {edits, visible} = this;
-    const moved = foreign.map(step => edits.movePast(step, this.policy.isTyped));
-    const isExact = !hasOtherChanges && edits.holds.isEmpty;
-    if (edits.all.length === 0) {
-      this.previewed = this.visible = this.confirmed;
-      return isExact ? moved : this.diff(visible, this.visible);
-    }
-    const applied = isExact ? tryPatch(this.previewed, moved) : undefined;
-    this.previewed = applied ? applied.value : edits.withPreviews(this.confirmed);
-    this.visible = edits.holds.overlay(this.previewed, visible);
-    return applied ? moved : this.diff(visible, this.visible);
-  }
-
   private addOperations({cursor: base}: OpenDraft, operations: AppliedOperation[], madeAt: number): Committed {
-    this.show(this.rules.apply?.(this.shown, operations), undefined);
+    this.show({visible: this.rules.apply?.(this.shown, operations), previewed: undefined});
     const edit = {n: ++this.newest, base, madeAt, operations, patch: [], paths: [], followsRejected: false};
     this.edits.add({...edit, form: "operations"}, undefined, undefined);
     return {n: edit.n};
   }
 
-  private addPatch(draft: OpenDraft, found: Patch, edited: Json, madeAt: number): Committed {
+  /** Returns undefined unless an editor's steps belong to a refused run. */
+  private addToRefusedRun(exact: Patch|undefined, madeAt: number, rules: EditRules|undefined): Committed|undefined {
+    const typed = soleTextStep(exact);
+    const absorbed = typed && this.latestRun.absorb(typed, this.view.visible, madeAt);
+    if (!absorbed) return undefined;
+    const {began, step, edited} = absorbed;
+    const edit = {n: ++this.newest, base: this.cursor, madeAt, patch: [step], paths: pathsHeldBy([step], began), rules};
+    this.edits.add(
+        {...edit, form: "patch", followsRejected: true, continuesRun: true}, began, edited, this.policy.isTyped);
+    this.runEnd.noteEdit([]);
+    return {n: edit.n, steps: []};
+  }
+
+  private addPatch(draft: OpenDraft, found: Patch, edited: Json, madeAt: number, append?: AppendTraits): Committed {
     const {began} = draft;
+    const {visible} = this.view;
     const isDocument = this.kind === "document";
-    const continuesRun = isDocument && this.runEnd.isContinuedBy(this.moveToShown(began, found) ?? []);
-    const step = soleTextStep(found);
-    const patch = step && continuesRun && this.policy.isTyped(step.path) ? [{...step, continues: true}] : found;
+    const {patch, moved, continuesRun} =
+        this.runEnd.place(found, this.diff(began, visible), this.policy.isTyped, append?.continues);
     const fields = this.fieldsChanged(began, edited, patch);
     const isPatch = isDocument || this.pending.at(-1)?.form === "patch" || draft.changed.overlaps(fields);
     const paths = isPatch ? pathsHeldBy(patch, began) : fields;
     const followsRejected = isPatch && draft.undone.overlaps(paths);
-    const {steps, preview} =
-        followsRejected ? {steps: [], preview: undefined} : this.showEdit(began, edited, patch, paths);
-    const edit = {n: ++this.newest, base: draft.cursor, madeAt, patch, preview, paths, followsRejected, continuesRun};
-    this.edits.add({...edit, form: isPatch ? "patch" : "operations"}, began, edited, this.policy.isTyped);
+    const showing = followsRejected ? undefined : this.view.withEdit(began, edited, moved, paths);
+    if (showing) this.show(showing);
+    const steps = showing ? showing.steps : [];
+    const edit = {n: ++this.newest, base: draft.cursor, madeAt, patch, paths, followsRejected, continuesRun};
+    const form = isPatch ? "patch" : "operations";
+    this.edits.add(
+        {...edit, form, preview: showing?.preview, rules: append?.rules}, began, edited, this.policy.isTyped);
     for (const other of this.drafts) other.changed.add(fields);
-    this.runEnd.noteEdit(steps ?? []);
+    const typed = soleTextStep(patch);
+    if (isDocument && typed && this.policy.isTyped(typed.path)) {
+      this.latestRun.noteEdit(edit.n, typed, edited, steps?.[0]?.at === this.runEnd.offset);
+    } else {
+      this.latestRun.end();
+    }
+    if (isDocument) this.runEnd.noteEdit(steps ?? []);
+    this.appendEnds.noteEdit(steps ?? this.diff(visible, this.view.visible));
     return {n: edit.n, steps};
   }
 
-  /** Returns the steps that the edit has applied to the shown value, and its preview. */
-  private showEdit(began: Maybe, edited: Json, patch: Patch, paths: string[]): {steps?: Patch, preview?: Patch} {
-    const {visible, previewed} = this;
-    const steps = this.moveToShown(began, patch);
-    const applied = visible === began ? {value: edited} : steps && tryPatch(visible, steps);
-    if (!steps || !applied) {
-      this.show(Holds.of(paths).overlay(visible, edited), undefined);
-      return {};
-    }
-    this.show(applied.value, steps);
-    if (this.kind !== "document" || this.edits.holds.overlaps(paths)) return {steps};
-    const next = previewed === visible ? applied : tryPatch(previewed, steps);
-    if (next) this.previewed = next.value;
-    return {steps, preview: next && steps};
-  }
-
-  /** Moves a draft's patch past what has changed while the draft was open. Returns undefined if they collide. */
-  private moveToShown(began: Maybe, patch: Patch): Patch|undefined {
-    let steps = patch;
-    for (const step of this.diff(began, this.visible)) {
-      const moved = movePatch(steps, step);
-      if ("isRemoval" in moved) return undefined;
-      steps = moved.local;
-    }
-    return steps;
-  }
-
   /** Throws if the value is too large. */
-  private show(value: Maybe, steps: Patch|undefined): void {
-    this.size.admit(this.subject, this.policy.valueBytes, this.shown, this.orEmpty(value), steps);
-    this.visible = value;
+  private show(showing: Showing): void {
+    this.size.admit(this.subject, this.policy.valueBytes, this.shown, this.orEmpty(showing.visible), showing.steps);
+    this.view.show(showing);
   }
 
   /** The paths that an edit's operations would overwrite. */

@@ -9,7 +9,7 @@ interface Flush {
 }
 
 /** A cursor is an epoch, a hyphen and a revision. */
-const revisionOf = (cursor = "") => BigInt(/-(\d+)$/.exec(cursor)?.[1] ?? 0);
+export const revisionOf = (cursor = "") => BigInt(/-(\d+)$/.exec(cursor)?.[1] ?? 0);
 
 /** The `flush` calls of one copy. Each waits for its edits, asks the hub for its cursor, and waits for it. */
 export class Flushes {

@@ -1,8 +1,9 @@
 // Programs see the changes of a text as whole lines, whereas the protocol has text steps.
 
 import type {Json} from "../../json.js";
+import {spliceBetween} from "../values/splices.js";
 import {Maybe, valueAt} from "../values/tree.js";
-import {applyPatch, isTextStep, Patch, spliceOf, TextStep} from "./patch.js";
+import {applyPatch, isTextStep, Patch, spliceOf, Step, TextStep, textStep} from "./patch.js";
 
 /** One step of a patch. It applies to the value that the earlier steps left. */
 export interface PatchStep {
@@ -27,6 +28,27 @@ export function withLineSteps(before: Maybe, patch: Patch): readonly PatchStep[]
     value = applyPatch(value, patch.slice(applied, index));
     applied = index;
     return lineStep(valueAt(value, step.path) as string, step);
+  });
+}
+
+/** Joins the consecutive steps of each text into one, so that a program sees no intermediate text. */
+export function withJoinedTexts(before: Maybe, patch: Patch): Patch {
+  const isSameText = (step: Step, other: Step|undefined) => other?.path === step.path && isTextStep(other);
+  let value = before;
+  let applied = 0;
+  const textBefore = (index: number, path: string) => {
+    value = applyPatch(value, patch.slice(applied, index));
+    applied = index;
+    return valueAt(value, path) as string;
+  };
+  let first = 0;
+  return patch.flatMap((step, index) => {
+    if (!isTextStep(step)) return [step];
+    if (!isSameText(step, patch[index - 1])) first = index;
+    if (isSameText(step, patch[index + 1])) return [];
+    if (first === index) return [step];
+    const text = textBefore(first, step.path);
+    return [textStep(step.path, text, spliceBetween(text, textBefore(index + 1, step.path)))];
   });
 }
 

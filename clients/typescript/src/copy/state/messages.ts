@@ -30,17 +30,27 @@ export interface Rejection {
 export interface PolicyMessage {
   valueBytes: number;
   texts: Array<{path: string, typed: boolean}>;
+  editRules?: boolean;
+}
+
+export type EditRules = Record<string, "text">;
+
+export interface UpdatePart {
+  patch: Patch;
+  decided?: number;
 }
 
 export interface Update {
   cursor: string;
   patch: Patch;
+  parts?: UpdatePart[];
   opened?: boolean;
   reset?: boolean;
   agentId?: string;
   crdtType?: CrdtType;
   decided?: number;
   rejection?: Rejection;
+  earlierRejection?: number;
   lost?: LostEdit[];
   combined?: CombinedChange[];
   policy?: PolicyMessage;
@@ -65,6 +75,7 @@ export interface PatchEdit {
   from?: Patch;
   followsRejected?: boolean;
   overwrites?: boolean;
+  rules?: EditRules;
 }
 
 export interface EditRequest {

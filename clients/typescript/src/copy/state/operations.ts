@@ -27,7 +27,7 @@ const narrow = (integer: bigint): Integer => Number.isSafeInteger(Number(integer
 const texts = new WeakMap<Container, string>();
 
 /** A text that identifies an element of a set. */
-function textOf(element: Json): string {
+export function textOf(element: Json): string {
   if (!isContainer(element)) return stringifyCanonical(element);
   const text = texts.get(element) ?? stringifyCanonical(element);
   texts.set(element, text);

@@ -1,8 +1,9 @@
 import {stringify} from "../../json.js";
 import {utf8Length} from "../../platform/utf8.js";
+import {isBelow} from "../values/tree.js";
 import type {CopyState} from "./copy-state.js";
 import type {EditRequest, Opening, OperationsEdit, PatchEdit} from "./messages.js";
-import {Patch, soleTextStep} from "./patch.js";
+import {isTextStep, Patch, soleTextStep} from "./patch.js";
 import type {PendingEdit} from "./pending-edits.js";
 
 const MAX_BATCH_EDITS = 1000;
@@ -11,6 +12,8 @@ const MAX_BATCH_BYTES = 1024 * 1024;
 const RUN_PAUSE_MS = 15;
 /** With these statuses, the hub refuses a whole request for one of its edits. */
 const UNACCEPTABLE = [400, 413, 422];
+/** The base of operations that a copy has made before its first connection. */
+const NO_CURSOR = "0000000000000000-0";
 
 /** What to do after a refusal: send another request, reconnect, reject the request's only edit, or stop the copy. */
 export type Remedy = "resend"|"reconnect"|"reject"|"fail";
@@ -19,13 +22,18 @@ export type Remedy = "resend"|"reconnect"|"reject"|"fail";
 export class Outbox {
   /** Whether the hub has opened the copy on the current stream. */
   isOpen = false;
-  private sent = 0;
+  /** The number of the last edit that may have reached the hub. */
+  sent = 0;
+  /** The last edit of the ID under which the copy is open. Only a stored copy has several IDs. */
+  last = Infinity;
   /** The next request waits until this edit is decided. */
   private accepted = 0;
   /** The edits up to this number are sent one at a time. */
   private aloneUpTo = 0;
   /** Set from `stale_base` until a request succeeds. */
   private omitsBase = false;
+  /** Set once the hub may have refused `contested`, which hubs up to 0.6.0 do not know. */
+  private omitsContested = false;
   private requestedAt = -Infinity;
 
   constructor(private readonly state: CopyState) {}
@@ -41,13 +49,14 @@ export class Outbox {
 
   opening(): Opening {
     const {cursor, needsWhole} = this.state;
-    const sent = this.state.isDecided(this.sent) ? undefined : this.sent;
+    const sent = this.state.isDecided(this.sent) ? undefined : Math.min(this.sent, this.last);
     return {cursor, whole: needsWhole || undefined, sent};
   }
 
   noteOpened(): void {
     this.isOpen = true;
     this.accepted = 0;
+    this.omitsContested = false;
   }
 
   /** Returns the oldest pending edits, and counts them as sent. `now` is by the clock that timed the edits. */
@@ -65,7 +74,7 @@ export class Outbox {
       if (edits.length > 0 && bytes > MAX_BATCH_BYTES) break;
       edits.push(message);
       this.sent = Math.max(this.sent, message.n);
-      if (edits.length === limit) break;
+      if (edits.length === limit || message.n >= this.last) break;
     }
     return {base: hasBase ? state.cursor : undefined, edits};
   }
@@ -82,6 +91,10 @@ export class Outbox {
       this.omitsBase = true;
       return "resend";
     }
+    if (status === 400 && edits.some(edit => "patch" in edit && edit.patch.some(step => step.contested))) {
+      this.omitsContested = true;
+      return "resend";
+    }
     const last = edits.at(-1);
     if (!last || !UNACCEPTABLE.includes(status)) return "fail";
     if (edits.length === 1) return "reject";
@@ -93,32 +106,43 @@ export class Outbox {
     const {state} = this;
     const [oldest] = state.pending;
     const isTyping = hasBase && this.typedPreviewOf(oldest) !== undefined;
+    const changedPaths = new Set<string>();
+    const isChanged = (text: string) => [...changedPaths].some(path => path === text || isBelow(text, path));
     for (const edit of state.pending) {
-      const patch = isTyping ? this.typedPreviewOf(edit) : edit.patch;
+      const patch = isTyping ? this.typedPreviewOf(edit) : patchOf(edit);
       if (!patch || edit.form !== "patch") return;
       const first = () => state.diff(hasBase ? state.confirmed : undefined, state.oldestBegan);
       const from = isTyping ? [] : edit === oldest ? first() : edit.from;
+      for (const {path} of from) changedPaths.add(path);
+      // After a `from`, the hub would have to compare the texts. The next request has the exact steps.
+      if (hasBase && !isTyping && this.typedPreviewOf(edit)?.some(step => isChanged(step.path))) return;
       yield {
         n: edit.n,
-        patch,
+        patch: this.omitsContested ? patch.map(({contested, ...step}) => step) : patch,
         from: from.length > 0 ? from : undefined,
         followsRejected: edit.followsRejected || undefined,
         overwrites: state.kind !== "document" || undefined,
+        rules: state.policy.message.editRules ? edit.rules : undefined,
       };
     }
   }
 
-  /** Returns undefined unless the edit's preview is one step in a typed text. */
+  /** Returns undefined unless the edit's preview has only text steps in typed texts. */
   private typedPreviewOf(edit: PendingEdit|undefined): Patch|undefined {
-    const step = soleTextStep(edit?.preview);
-    return step && this.state.policy.isTyped(step.path) ? [step] : undefined;
+    const preview = edit?.preview;
+    return preview?.every(step => isTextStep(step) && this.state.policy.isTyped(step.path)) ? preview : undefined;
   }
 
   private * operationEdits(now: number): Generator<OperationsEdit, void> {
     for (const replayed of this.state.replay()) {
-      const {n, form, base, madeAt} = replayed.edit;
+      const {n, form, base = NO_CURSOR, madeAt} = replayed.edit;
       if (form !== "operations") return;
       yield {n, ops: this.state.operationsOf(replayed), base, ageMs: Math.max(0, Math.round(now - madeAt))};
     }
   }
+}
+
+function patchOf({patch, isContested}: PendingEdit): Patch {
+  const step = soleTextStep(patch);
+  return step && isContested ? [{...step, contested: true}] : patch;
 }

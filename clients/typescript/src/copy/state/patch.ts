@@ -3,8 +3,9 @@
 import {MoaiFlowError} from "../../errors.js";
 import type {Json, JsonObject} from "../../json.js";
 import {compareUtf8, utf8Length} from "../../platform/utf8.js";
-import {indexAt, offsetAt, rememberAnchor} from "../values/offsets.js";
-import {Splice, spliceBetween} from "../values/splices.js";
+import {Anchor, indexAt, offsetAt, rememberAnchor} from "../values/offsets.js";
+import {applySplices, Splice} from "../values/splices.js";
+import {compareTexts} from "../values/text-diff.js";
 import {childPath, fieldOf, indexIn, isEqual, isRecord, Maybe, segmentsOf, withFields} from "../values/tree.js";
 
 /** A shorter string without a line break is replaced as a whole, unless it is a typed text. */
@@ -20,6 +21,8 @@ export interface Step {
   old?: Json;
   new?: Json;
   continues?: boolean;
+  /** Another author has removed the same characters. */
+  contested?: boolean;
 }
 
 export type TextStep = Step&{at: number, old: string, new: string};
@@ -52,6 +55,15 @@ export function diff(before: Maybe, after: Maybe, isTyped = (_: string) => false
   const comparison = new Comparison(isTyped);
   comparison.compare("", before, after);
   return comparison.steps;
+}
+
+/** The hub replaces a short string as a whole if only the copy's own edits have made it a typed text. */
+export function withTypedSteps(patch: Patch, isTyped: (path: string) => boolean): Patch {
+  return patch.flatMap(step => {
+    const {path, at, old, new: text} = step;
+    if (at !== undefined || typeof old !== "string" || typeof text !== "string" || !isTyped(path)) return [step];
+    return diff(old, text, () => true).map(each => ({...each, path}));
+  });
 }
 
 /** The step that replaces a whole value. */
@@ -95,11 +107,18 @@ class Comparison {
   }
 
   private compareTexts(path: string, before: string, after: string): void {
-    const least = spliceBetween(before, after);
-    const splice = least.start < least.end && least.text && this.isTyped(path) ? withWholeWords(before, least) : least;
-    const step = textStep(path, before, splice);
-    rememberAnchor(after, {index: splice.start + splice.text.length, offset: step.at + utf8Length(step.new)});
-    this.steps.push(step);
+    let addedBytes = 0;
+    let addedUnits = 0;
+    let end: Anchor|undefined;
+    for (const splice of compareTexts(before, after, this.isTyped(path))) {
+      const step = textStep(path, before, splice);
+      step.at += addedBytes;
+      addedBytes += utf8Length(step.new) - utf8Length(step.old);
+      addedUnits += step.new.length - step.old.length;
+      end = {index: splice.end + addedUnits, offset: step.at + utf8Length(step.new)};
+      this.steps.push(step);
+    }
+    if (end) rememberAnchor(after, end);
   }
 
   private compareObjects(path: string, before: JsonObject, after: JsonObject): void {
@@ -122,15 +141,6 @@ class Comparison {
   }
 }
 
-/** Two replacements in one word or number must overlap, or else `30` could become `65` from `60` and `35`. */
-function withWholeWords(text: string, splice: Splice): Splice {
-  const isInWord = (index: number) => /[A-Za-z0-9]/.test(text.charAt(index));
-  let {start, end} = splice;
-  while (isInWord(start - 1)) start--;
-  while (isInWord(end)) end++;
-  return {start, end, text: text.slice(start, splice.start) + splice.text + text.slice(splice.end, end)};
-}
-
 /** Returns the number of equal items at the start, and the rests between the equal ends. */
 function trimEqualEnds(before: Json[], after: Json[]): [number, Json[], Json[]] {
   const shorter = Math.min(before.length, after.length);
@@ -143,7 +153,32 @@ function trimEqualEnds(before: Json[], after: Json[]): [number, Json[], Json[]] 
 
 /** Throws a {@link PatchMismatch} if a step does not fit. */
 export function applyPatch(value: Maybe, patch: Patch): Maybe {
-  return joinInsertions(patch).reduce((result, step) => applyBelow(result, segmentsOf(step.path), step), value);
+  return passesOf(joinInsertions(patch))
+      .reduce((result, pass) => applyBelow(result, segmentsOf(pass[0].path), pass), value);
+}
+
+/** The patch that takes back `patch`. */
+export function inverseOf(patch: Patch): Patch {
+  const invert = ({continues, contested, old, new: added, ...place}: Step) =>
+      ({...place, ...replacement(place.path, added, old)});
+  return joinInsertions(patch).map(invert).reverse();
+}
+
+/** One step, or ascending steps of one text, which copy that text only once. */
+type Pass = [Step, ...Step[]];
+
+function passesOf(patch: Patch): Pass[] {
+  const passes: Pass[] = [];
+  let last: Step|undefined;
+  for (const step of patch) {
+    if (last?.path === step.path && isTextStep(last) && isTextStep(step) && step.at >= last.at + utf8Length(last.new)) {
+      passes.at(-1)?.push(step);
+    } else {
+      passes.push([step]);
+    }
+    last = step;
+  }
+  return passes;
 }
 
 /** Returns undefined if a step does not fit. */
@@ -177,22 +212,23 @@ function joinInsertions(patch: Patch): Patch {
   return steps;
 }
 
-function applyBelow(value: Maybe, [name, ...rest]: string[], step: Step): Maybe {
-  if (name === undefined) return applyHere(value, step);
-  if (isRecord(value)) return withFields(value, [[name, applyBelow(fieldOf(value, name), rest, step)]]);
+function applyBelow(value: Maybe, [name, ...rest]: string[], pass: Pass): Maybe {
+  if (name === undefined) return applyHere(value, pass);
+  if (isRecord(value)) return withFields(value, [[name, applyBelow(fieldOf(value, name), rest, pass)]]);
   const index = Array.isArray(value) ? indexIn(value, name) : undefined;
-  if (!Array.isArray(value) || index === undefined) throw new PatchMismatch(step);
-  const item = applyBelow(value[index], rest, step);
+  if (!Array.isArray(value) || index === undefined) throw new PatchMismatch(pass[0]);
+  const item = applyBelow(value[index], rest, pass);
   return splice(value, index, 1, item === undefined ? [] : [item]);
 }
 
-function applyHere(value: Maybe, step: Step): Maybe {
+function applyHere(value: Maybe, pass: Pass): Maybe {
+  const [step] = pass;
   if (step.index !== undefined) {
     if (Array.isArray(value) && isListStep(step) && hasAt(value, step.index, step.old)) {
       return splice(value, step.index, step.old.length, step.new);
     }
   } else if (step.at !== undefined) {
-    if (typeof value === "string" && isTextStep(step)) return applyToText(value, step);
+    if (typeof value === "string" && isTextStep(step)) return applyToText(value, pass as TextStep[]);
   } else if (isEqual(value, step.old)) {
     return step.new;
   }
@@ -200,16 +236,25 @@ function applyHere(value: Maybe, step: Step): Maybe {
 }
 
 /** The splice by which a step changes a text. Throws a {@link PatchMismatch} if the step does not fit. */
-export function spliceOf(text: string, step: TextStep): Splice {
-  const start = indexAt(text, step.at);
+export function spliceOf(text: string, step: TextStep, from?: Anchor): Splice {
+  const start = indexAt(text, step.at, from);
   if (start === undefined || text.slice(start, start + step.old.length) !== step.old) throw new PatchMismatch(step);
   return {start, end: start + step.old.length, text: step.new};
 }
 
-function applyToText(text: string, step: TextStep): string {
-  const {start, end} = spliceOf(text, step);
-  const result = text.slice(0, start) + step.new + text.slice(end);
-  rememberAnchor(result, {index: start + step.new.length, offset: step.at + utf8Length(step.new)});
+function applyToText(text: string, steps: TextStep[]): string {
+  let addedBytes = 0;
+  let end: Anchor|undefined;
+  const splices = [];
+  for (const step of steps) {
+    const at = step.at - addedBytes;
+    const found = spliceOf(text, {...step, at}, end);
+    end = {index: found.end, offset: at + utf8Length(step.old)};
+    addedBytes += utf8Length(step.new) - utf8Length(step.old);
+    splices.push(found);
+  }
+  const result = applySplices(text, splices);
+  if (end) rememberAnchor(result, {index: end.index + result.length - text.length, offset: end.offset + addedBytes});
   return result;
 }
 

@@ -1,6 +1,7 @@
 import type {AppliedOperation} from "../../generated/responses.js";
 import type {Maybe} from "../values/tree.js";
 import {Holds} from "./holds.js";
+import type {EditRules} from "./messages.js";
 import {movePatch} from "./moving.js";
 import {applyPatch, diff, Patch, Step, tryPatch} from "./patch.js";
 
@@ -21,8 +22,9 @@ export interface PendingEdit {
   paths: readonly string[];
   /** A marked edit does not hold its paths. */
   followsRejected: boolean;
+  rules?: EditRules;
   continuesRun?: boolean;
-  /** Another agent has removed some of the typed text that this edit removes. */
+  /** The preview has collided with a removal, in a typed text. */
   isContested?: boolean;
 }
 
@@ -51,10 +53,10 @@ export class PendingEdits {
     return this.queue;
   }
 
-  add(edit: Omit<PendingEdit, "from">, began: Maybe, edited: Maybe, isTyped?: IsTyped): void {
+  add(edit: Omit<PendingEdit, "from">&{from?: Patch}, began: Maybe, edited: Maybe, isTyped?: IsTyped): void {
     const isFirst = this.queue.length === 0;
     if (isFirst) this.start = began;
-    this.queue.push({...edit, from: isFirst ? [] : diff(this.end, began, isTyped)});
+    this.queue.push({...edit, from: isFirst ? [] : edit.from ?? diff(this.end, began, isTyped)});
     this.end = edited;
     if (!edit.followsRejected && !edit.preview) this.holds.add(edit.paths);
   }
@@ -79,30 +81,34 @@ export class PendingEdits {
     const kept = this.queue.findIndex(edit => edit.n > n);
     const taken = this.queue.splice(0, kept < 0 ? this.queue.length : kept);
     if (kept > 0) this.start = applyPatch(this.start, taken.flatMap(edit => [...edit.from, ...edit.patch]));
-    if (kept < 0) this.start = this.end = undefined;
+    if (kept < 0) {
+      this.start = undefined;
+      this.end = undefined;
+    }
     for (const edit of taken) this.release(edit);
     return taken;
   }
 
-  /** Marks the patch edits that may build on a rejected edit. Returns the paths of the rejected and marked edits. */
-  markFollowers(rejectedPaths: readonly string[]): string[] {
-    const paths = [...rejectedPaths];
+  /** Marks the patch edits that may build on a rejected edit. Returns them as they were before. */
+  markFollowers(paths: readonly string[]): PendingEdit[] {
+    const marked = [];
     const undone = Holds.of(paths);
     for (const edit of this.queue) {
       if (edit.form !== "patch" || edit.followsRejected || !undone.overlaps(edit.paths)) continue;
+      marked.push({...edit});
       this.release(edit);
       edit.followsRejected = true;
       edit.preview = undefined;
       undone.add(edit.paths);
-      for (const path of edit.paths) paths.push(path);
     }
-    return paths;
+    return marked;
   }
 
   /** Moves a foreign step and the previews past each other. Returns the step as it applies after the previews. */
-  movePast(step: Step, isTyped: IsTyped): Step {
-    let foreign = step;
+  movePast(step: Step, isTyped: IsTyped): Step|undefined {
+    let foreign: Step|undefined = step;
     this.siftPreviews((edit, preview) => {
+      if (!foreign) return preview;
       const moved = movePatch(preview, foreign);
       if ("isRemoval" in moved) {
         edit.isContested = moved.isRemoval && isTyped(moved.path);

@@ -46,9 +46,9 @@ export function offsetAt(text: string, index: number): number {
 }
 
 /** Returns undefined if the offset is outside the text or inside a code point. */
-export function indexAt(text: string, target: number): number|undefined {
+export function indexAt(text: string, target: number, from: Anchor = anchorOf(text)): number|undefined {
   if (!Number.isInteger(target) || target < 0) return undefined;
-  let {index, offset} = anchorOf(text);
+  let {index, offset} = from;
   // A unit has at least one byte, so this passes the target.
   if (offset > target) {
     let start = Math.max(0, index - (offset - target));

@@ -22,13 +22,27 @@ export function applySplices(text: string, splices: Splices): string {
 
 /** The splice that is left after the equal code points at the start, and then at the end. */
 export function spliceBetween(before: string, after: string): Splice {
-  const shorter = Math.min(before.length, after.length);
-  let start = longestMatch(shorter, (from, to) => before.slice(from, to) === after.slice(from, to));
-  if (splitsPair(before, start) || splitsPair(after, start)) start--;
-  const tail = (text: string, from: number, to: number) => text.slice(text.length - to, text.length - from);
-  let kept = longestMatch(shorter - start, (from, to) => tail(before, from, to) === tail(after, from, to));
-  if (splitsPair(before, before.length - kept) || splitsPair(after, after.length - kept)) kept--;
+  const start = equalStartLength(before, after);
+  const kept = equalEndLength(before.slice(start), after.slice(start));
   return {start, end: before.length - kept, text: after.slice(start, after.length - kept)};
+}
+
+export function shifted({start, end, text}: Splice, distance: number): Splice {
+  return {start: start + distance, end: end + distance, text};
+}
+
+/** The length of the equal code points at the start. */
+export function equalStartLength(before: string, after: string): number {
+  const shorter = Math.min(before.length, after.length);
+  const length = longestMatch(shorter, (from, to) => before.slice(from, to) === after.slice(from, to));
+  return splitsPair(before, length) || splitsPair(after, length) ? length - 1 : length;
+}
+
+export function equalEndLength(before: string, after: string): number {
+  const shorter = Math.min(before.length, after.length);
+  const tail = (text: string, from: number, to: number) => text.slice(text.length - to, text.length - from);
+  const length = longestMatch(shorter, (from, to) => tail(before, from, to) === tail(after, from, to));
+  return splitsPair(before, before.length - length) || splitsPair(after, after.length - length) ? length - 1 : length;
 }
 
 /** Compares whole ranges, which the engine does far faster than a loop over their units. */

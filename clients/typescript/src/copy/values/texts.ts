@@ -1,10 +1,11 @@
 // Reads and replaces the text at a path. An absent or null part counts as an empty text.
 
-import type {Json} from "../../json.js";
-import {childOf, indexIn, isRecord, Maybe, segmentsOf, withFields} from "./tree.js";
+import {isWellFormed, Json} from "../../json.js";
+import {isItemId, positionIn} from "../../transactions/paths.js";
+import {childOf, childPath, indexIn, isRecord, Maybe, segmentsOf, withFields} from "./tree.js";
 
 export function checkPointer(path: string): void {
-  if (typeof path === "string" && /^(\/([^~/]|~[01])*)*$/.test(path)) return;
+  if (typeof path === "string" && /^(\/([^~/]|~[01])*)*$/.test(path) && isWellFormed(path)) return;
   throw new TypeError(`the path must be a JSON Pointer, such as "/notes", not ${JSON.stringify(path)}`);
 }
 
@@ -18,6 +19,28 @@ export function textAt(value: Maybe, path: string): string|undefined {
   }
   part ??= "";
   return typeof part === "string" ? part : undefined;
+}
+
+/**
+ * Replaces each `id=VALUE` with its item's index. `pattern` has `*` for each index. Throws if an item is missing.
+ * @param subject Names the text in an error.
+ */
+export function resolveItems(value: Maybe, given: string, subject: string): {path: string, pattern: string} {
+  let part = value;
+  let path = "";
+  let pattern = "";
+  for (const segment of segmentsOf(given)) {
+    const list = Array.isArray(part) ? part : isItemId(segment) && !isRecord(part) ? [] : undefined;
+    const name = list ? String(positionIn(list, segment)) : segment;
+    part = childOf(part, name);
+    if (list && part === undefined) {
+      const problem = isItemId(segment) && positionIn(list, segment) === undefined ? "several items" : "no item";
+      throw new RangeError(`cannot edit ${subject}, because "${path}" has ${problem} "${segment}"`);
+    }
+    path = childPath(path, name);
+    pattern = childPath(pattern, list ? "*" : name);
+  }
+  return {path, pattern};
 }
 
 /** Creates missing objects. `textAt` must have returned a text for this path. */

@@ -1,0 +1,87 @@
+// Turns a store's records back into a copy's state.
+
+import {StoreError} from "../../errors.js";
+import {parse} from "../../json-parser.js";
+import type {PolicyMessage} from "../state/messages.js";
+import {applyPatch, Step} from "../state/patch.js";
+import type {Maybe} from "../values/tree.js";
+import {checkOwner, EarlierId, FORMAT_VERSION, newerVersion} from "./format.js";
+import type {Progress, RefusedEdit, StoredEdit, StoreOwner, StoreRecord} from "./format.js";
+import type {OpenedLog} from "./log.js";
+
+/** The largest limit that a swarm can have. It applies until the hub has named the swarm's own. */
+const MAX_VALUE_BYTES = 8 * 1024 * 1024;
+
+/** What a store holds after some of its records. */
+export class Contents {
+  confirmed: Maybe;
+  policy: Partial<PolicyMessage> = {valueBytes: MAX_VALUE_BYTES};
+  progress: Progress = {newest: 0, sent: 0, decided: 0, revision: 0};
+  /** By number, oldest first. */
+  readonly edits = new Map<number, StoredEdit>();
+  /** The value that the oldest edit's `from` starts at. */
+  start: Maybe;
+  readonly refused = new Map<string, RefusedEdit>();
+  ids: readonly EarlierId[] = [];
+
+  /** Throws if the record does not fit. */
+  apply(record: StoreRecord): void {
+    const {header, cursor, newest, sent, decided, revision} = record;
+    if (![newest, sent, decided, revision].every(Number.isSafeInteger)) throw new TypeError("a number is missing");
+    if (header) this.ids = [...header.earlierIds, {id: header.ownId, last: Infinity}];
+    this.progress = {cursor, newest, sent, decided, revision};
+    this.policy = record.policy ?? this.policy;
+    this.confirmed = applyPatch(this.confirmed, record.patch ?? []);
+    const taken = this.takeUpTo(decided);
+    this.start = this.edits.size > 0 ? applyPatch(this.start, taken) : applyPatch(this.confirmed, record.start ?? []);
+    for (const edit of record.edits ?? []) this.edits.set(edit.n, edit);
+    for (const marks of record.marks ?? []) Object.assign(this.edits.get(marks.n) as StoredEdit, marks);
+    for (const edit of record.refused ?? []) this.refused.set(edit.id, edit);
+    for (const id of record.discarded ?? []) this.refused.delete(id);
+  }
+
+  /** Returns the steps of the removed edits. */
+  private takeUpTo(decided: number): Step[] {
+    const patches = [];
+    for (const {n, from, patch} of this.edits.values()) {
+      if (n > decided) break;
+      patches.push(from, patch);
+      this.edits.delete(n);
+    }
+    return patches.flat();
+  }
+}
+
+/** Throws a `StoreError` if the store is not the owner's or is damaged. A damaged store is repaired first. */
+export async function readContents(
+    {log, records, isDamaged, isBorrowed}: OpenedLog, owner: StoreOwner): Promise<Contents> {
+  const contents = new Contents();
+  const unreadable = records.findIndex((json, index) => {
+    try {
+      const record = parse(json, true) as unknown as StoreRecord;
+      if (index === 0) checkHeader(log.label, record, owner);
+      contents.apply(record);
+      return record.index !== index;
+    } catch (error) {
+      if (error instanceof StoreError) throw error;
+      return true;
+    }
+  });
+  if (isBorrowed) {
+    contents.edits.clear();
+    contents.refused.clear();
+    return unreadable < 0 ? contents : new Contents();
+  }
+  if (unreadable < 0 && !isDamaged) return contents;
+  const place = await log.setAside(unreadable < 0 ? records.length : unreadable);
+  throw new StoreError(
+      "damaged",
+      `${log.label} is damaged, so edits of "${owner.key}" may be missing; ` +
+          `the damaged data was copied to ${place}; open the copy again to continue with the readable part`);
+}
+
+function checkHeader(label: string, {header}: StoreRecord, owner: StoreOwner): void {
+  if (!header) throw new TypeError("the header is missing");
+  if (header.version > FORMAT_VERSION) throw newerVersion(label);
+  checkOwner(label, header.owner, owner);
+}

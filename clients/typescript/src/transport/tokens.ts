@@ -1,0 +1,89 @@
+import {abortable, after, Liveness, Scope} from "../abort.js";
+import {HubError} from "../errors.js";
+import type {ConnectOptions, TokenFunction} from "../options.js";
+import {Fault} from "./fault.js";
+
+/** One result of the token function. Requests that share it also share its renewal. */
+export interface Grant {
+  readonly token: string;
+}
+
+/** The client's token, which is fixed or comes from the program's function. */
+export class Tokens {
+  /** Called with each new token. */
+  readonly listeners = new Set<(token: string) => void>();
+  /** The latest token, even if the hub has refused it. It is empty if there is none. */
+  latest = "";
+  private readonly provide: TokenFunction|undefined;
+  private valid: Grant|undefined;
+  private call: {result: Promise<Grant>, deadline: number}|undefined;
+
+  /** @param timeoutMs After this time, a call of the function counts as failed. */
+  constructor(token: ConnectOptions["token"], private readonly timeoutMs: number) {
+    if (typeof token === "function") {
+      this.provide = token;
+    } else {
+      this.use(token ?? "");
+    }
+  }
+
+  get canRenew(): boolean {
+    return this.provide !== undefined;
+  }
+
+  use(given: string): Grant {
+    // A token that was read from a file may have a line break or a byte-order mark.
+    if (typeof given !== "string" || /[^!-~]/.test(given.trim())) {
+      throw new TypeError("the token is invalid; pass what 'moai-flow token create' printed");
+    }
+    this.latest = given.trim();
+    this.valid = {token: this.latest};
+    for (const listener of this.listeners) listener(this.latest);
+    return this.valid;
+  }
+
+  /** Makes the next request call the function, unless another request has already renewed this grant. */
+  expire(grant: Grant): void {
+    if (this.canRenew && this.valid === grant) this.valid = undefined;
+  }
+
+  /** Runs `attempt` with the token. After a 401, it runs once more with a new token. */
+  async authorize<T>(signal: AbortSignal, liveness: Liveness, attempt: (token: string) => Promise<T>): Promise<T> {
+    const grant = this.valid ?? await this.get(signal, liveness);
+    try {
+      return await attempt(grant.token);
+    } catch (error) {
+      if (!this.canRenew || !(error instanceof HubError) || error.status !== 401) throw error;
+    }
+    this.expire(grant);
+    return attempt((await this.get(signal, liveness)).token);
+  }
+
+  /** Throws a {@link Fault} if the function throws or hangs, so that the caller retries as after a lost connection. */
+  async get(signal: AbortSignal|undefined, limits: Liveness&{timeoutMs?: number} = {}): Promise<Grant> {
+    if (this.valid) return this.valid;
+    const now = performance.now();
+    if (!this.call || now >= this.call.deadline) this.call = {result: this.ask(), deadline: now + this.timeoutMs};
+    const scope = new Scope(signal);
+    const waitMs = Math.min(this.call.deadline - now, limits.timeoutMs ?? Infinity);
+    const cancel = after(waitMs, () => scope.abort(new Error("it did not return in time")), limits);
+    try {
+      return await abortable(this.call.result, scope.signal);
+    } catch (cause) {
+      const error = new Error(`the token function failed: ${String(cause)}`, {cause});
+      throw new Fault(error, {hadNoEffect: true, advice: "check the function that you passed as the token"});
+    } finally {
+      cancel();
+      scope.dispose();
+    }
+  }
+
+  private ask(): Promise<Grant> {
+    const provided = Promise.resolve().then(() => (this.provide as TokenFunction)());
+    // A call that has timed out must not replace the token of a later one.
+    const result: Promise<Grant> = provided.then(token => this.valid ?? this.use(token)).finally(() => {
+      if (this.call?.result === result) this.call = undefined;
+    });
+    return result;
+  }
+}

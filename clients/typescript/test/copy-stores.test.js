@@ -1,0 +1,163 @@
+// Tests copies with a store against a hub.
+
+import assert from "node:assert/strict";
+import {cp, mkdir, rmdir} from "node:fs/promises";
+import {join} from "node:path";
+import {mock} from "node:test";
+
+import {eventually, newFolder, range, runProgram, startSwitch, test} from "./support/fixtures.js";
+
+/** `open` uses one store, through a switch that is offline at first. */
+async function storing({proxy, connect}, kind = "document", initial = undefined) {
+  const network = await startSwitch(proxy);
+  const {state} = connect(network.url).bob;
+  const folder = newFolder();
+  const open = (store = folder) => state.copy(kind, kind, {store, initial});
+  const editAndClose = async (...changes) => {
+    const copy = await open();
+    for (const change of changes) copy.edit(change);
+    await copy.close();
+  };
+  const backUp = async () => {
+    const backup = newFolder();
+    await cp(folder, backup, {recursive: true});
+    return backup;
+  };
+  return {...network, folder, open, editAndClose, backUp};
+}
+
+const KINDS = [
+  ["document", {list: [0]}, draft => draft.value.list.push(1), draft => draft.value.list.push(2), {list: [0, 1, 2]}],
+  ["document", undefined, draft => draft.value.a = 2n ** 60n, draft => draft.value.b = 0.5, {a: 2n ** 60n, b: 0.5}],
+  ["counter", 10, draft => draft.value++, draft => draft.value += 2, 13],
+  ["set", ["a"], draft => draft.value.push("b", "c"), draft => draft.value.pop(), ["a", "b"]],
+  ["set", ["a", "b"], draft => draft.value.shift(), draft => draft.value.push("c"), ["b", "c"]],
+  [
+    "map", undefined, draft => draft.value = {
+      a: 1,
+      b: 1
+    },
+    draft => draft.value = {
+      a: 2
+    },
+    {a: 2}
+  ],
+  ["map", {a: 0, b: 0}, draft => draft.value.a = 1, draft => delete draft.value.b, {a: 1}],
+  ["register", "zero", draft => draft.value = "one", draft => draft.value = "two", "two"],
+];
+for (const [kind, initial, first, second, expected] of KINDS) {
+  test(
+      `a ${kind} from ${JSON.stringify(initial)} takes edits in two openings before it ever connects`,
+      async context => {
+        const {open, editAndClose, setOnline} = await storing(context, kind, initial);
+        await editAndClose(first);
+        await editAndClose(second);
+        const copy = await open();
+        assert.deepEqual(copy.value, expected);
+        assert.deepEqual(copy.status, {connected: false, pendingEdits: 2, unsavedEdits: 0, error: undefined});
+        setOnline(true);
+        await copy.flush();
+        assert.deepEqual([copy.value, await context.alice.state.get(kind), copy.lostEdits], [expected, expected, []]);
+      });
+}
+
+test("a stored copy fetches only what it has missed, and leaves no ID in a full sync", async context => {
+  const {open, editAndClose, setOnline, bodies} = await storing(context, "document", {a: 0, b: 0});
+  const {state} = context.alice;
+  setOnline(true);
+  const first = await open();
+  await first.flush();
+  await first.close();
+  setOnline(false);
+  await editAndClose(draft => draft.value.a = 1);
+  await state.update("document", value => ({...value, b: 1}));
+  setOnline(true);
+  const copy = await open();
+  await copy.flush();
+  assert.deepEqual(copy.value, {a: 1, b: 1});
+  assert(bodies("/copies/open").slice(1).every(({copies: [{cursor, whole}]}) => cursor && !whole));
+  assert(bodies("/copies/close").every(body => body.suspend_on));
+  assert.deepEqual((await state.sync("document", {all: true})).copies.map(each => each.copyId), [copy.id]);
+});
+
+test("a store keeps a refused edit and its follower from a later opening, until they are discarded", async context => {
+  const {open, editAndClose, setOnline} = await storing(context, "document", {n: 0});
+  await editAndClose(draft => draft.value.n = 1);
+  await editAndClose(draft => draft.value.n = 0, draft => draft.value.other = true);
+  await context.alice.state.merge("document", {n: 5});
+  setOnline(true);
+  const first = await open();
+  await assert.rejects(first.flush(), {code: "merge_conflict", otherCount: 1});
+  await first.close();
+  const second = await open();
+  const [refused, follower] = second.refusedEdits;
+  assert.deepEqual([second.value, refused.patch], [{n: 5, other: true}, [{path: "/n", old: 0, new: 1}]]);
+  assert(await context.bob.state.conflict(refused.conflictId));
+  assert.deepEqual([second.discardRefused(refused.id), second.discardRefused(refused.id)], [true, false]);
+  await second.close();
+  assert.deepEqual((await open()).refusedEdits, [follower]);
+});
+
+test("a restored store does not take an edit for accepted whose rejection the hub has forgotten", async context => {
+  const {open, editAndClose, setOnline, backUp} = await storing(context, "document", {a: 0, b: 0});
+  await editAndClose(draft => draft.value.a = 1, draft => draft.value.c = 1, draft => draft.value.b = 1);
+  const backup = await backUp();
+  await context.alice.state.merge("document", {a: 5, b: 5});
+  setOnline(true);
+  await assert.rejects((await open()).flush(), {code: "merge_conflict"});
+  const copy = await open(backup);
+  await assert.rejects(copy.flush(), {code: "outcome_unknown"});
+  assert.deepEqual(copy.refusedEdits[0].patch.map(step => step.path), ["/a", "/c", "/b"]);
+});
+
+test("edits that are 29 days old count as sent, and keep their age", async context => {
+  const {open, editAndClose, setOnline, bodies} = await storing(context, "counter");
+  const ageMs = 29 * 24 * 3600 * 1000 + 1000;
+  const then = Date.now() - ageMs;
+  const clock = mock.method(Date, "now", () => then);
+  await editAndClose(draft => draft.value++).finally(() => clock.mock.restore());
+  setOnline(true);
+  await (await open()).flush();
+  assert.equal(bodies("/copies/open")[0].copies[0].sent, 1);
+  assert(bodies("/edits")[0].edits[0].age_ms >= ageMs);
+});
+
+test("a copy that cannot save sends nothing, loses nothing, and recovers by itself", async context => {
+  const {open, folder, setOnline, bodies} = await storing(context, "counter");
+  const obstacle = join(folder, "typescript.store.new");
+  await mkdir(obstacle);
+  setOnline(true);
+  const copy = await open();
+  copy.edit(draft => draft.value++);
+  for (const call of ["save", "flush"]) await assert.rejects(copy[call](), {name: "StoreError", code: "io_error"});
+  assert.deepEqual(
+      [copy.value, copy.status.unsavedEdits, copy.status.error.code, bodies("/edits")], [1, 1, "io_error", []]);
+  await rmdir(obstacle);
+  await eventually(() => copy.status.pendingEdits === 0 && !copy.status.error);
+  await copy.close();
+
+  await mkdir(obstacle);
+  const next = await open();
+  next.edit(draft => draft.value++);
+  await assert.rejects(next.close(), {code: "io_error"});
+  assert.deepEqual(next.unsentEdits, {count: 1, value: 2, confirmed: 1});
+});
+
+test("a copy that the hub refuses for good still shows the edits in its store", async context => {
+  const {open, editAndClose, setOnline} = await storing(context, "counter");
+  await editAndClose(draft => draft.value++);
+  await context.hub.deleteSwarm(context.swarm.name);
+  setOnline(true);
+  const copy = await open();
+  await assert.rejects(copy.flush(), {code: "unknown_swarm"});
+  assert.deepEqual([copy.value, copy.unsentEdits.count, copy.status.error.code], [1, 1, "unknown_swarm"]);
+  assert.throws(() => copy.edit(draft => draft.value++), {code: "unknown_swarm"});
+});
+
+test("a program whose hub is silent opens its copy, and saves when it runs out of work", async ({proxy}) => {
+  const {url} = await proxy(() => true);
+  const source = `
+    const copy = await new Hub("${url}").swarm().join("bob").state.copy("n", "counter", {store: "${newFolder()}"});
+    copy.edit(draft => console.log(draft.value++));`;
+  for (const n of range(2)) assert.deepEqual(await runProgram(source), {stdout: `${n}\n`, stderr: ""});
+});

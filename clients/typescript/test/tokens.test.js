@@ -1,0 +1,91 @@
+// Tests token functions against a hub that requires tokens.
+
+import assert from "node:assert/strict";
+import {test} from "node:test";
+
+import {Hub} from "../dist/index.js";
+import {deferred, eventually, range, realHub} from "./support/fixtures.js";
+
+const create = async () => JSON.parse(await realHub.command("token", "create", "--role", "admin", "--json"));
+const revoke = ({id}) => realHub.command("token", "revoke", id);
+const {token: valid} = await create();
+
+function connect(t, token, options) {
+  const hub = new Hub(realHub.url, {token, onWarning: () => {}, ...options});
+  t.after(() => hub.close());
+  return hub.swarm().join("bob");
+}
+
+await eventually(async () => (await fetch(`${realHub.url}/v1/swarms`)).status === 401);
+
+test("concurrent requests share one renewal, and a second 401 is final", async t => {
+  const tokens = ["wrong", "also-wrong", valid];
+  const bob = connect(t, async () => tokens.shift());
+  assert.equal(tokens.length, 3);
+  await Promise.all(range(5).map(() => assert.rejects(bob.state.increment("n"), {status: 401})));
+  assert.equal(tokens.length, 1);
+  await Promise.all(range(5).map(() => bob.state.increment("n")));
+  assert.equal(await bob.state.get("n"), 5);
+});
+
+test("a function that throws, hangs or returns no token counts as a connection error", async t => {
+  const failures = [() => assert.fail("no login"), () => new Promise(() => {}), () => undefined];
+  for (const failure of failures) {
+    const {state} = connect(t, failure, {timeoutMs: 20, patienceMs: 0});
+    await assert.rejects(
+        state.set("a", 1), {name: "UnreachableError", mayHaveApplied: false, message: /token function/});
+  }
+  await connect(t, () => failures.length > 0 ? failures.shift()() : valid, {timeoutMs: 500}).state.set("a", 1);
+});
+
+test("a copy, a stream, a session and a worker continue with a new token", async t => {
+  const first = await create();
+  const renewal = deferred();
+  let calls = 0;
+  const bob = connect(t, () => calls++ === 0 ? first.token : renewal.promise);
+  const other = connect(t, valid);
+  await bob.register();
+  const copy = await bob.state.copy("doc");
+  const statuses = [];
+  copy.onStatus(({connected, pendingEdits}) => statuses.push([connected, pendingEdits]));
+  const followed = (async () => {
+    for await (const {changes} of bob.state.follow({prefix: "doc"})) {
+      if (changes.length > 0) return changes[0].stateKey;
+    }
+  })();
+  const stop = new AbortController();
+  const worker = bob.work(job => job.payload + 1, {signal: stop.signal});
+  const asked = new Set();
+  const session = bob.answer(key => void asked.add(key));
+  const answers = key => eventually(() => other.state.sync(key).catch(() => {}).then(() => asked.has(key)));
+  await answers("before");
+
+  await revoke(first);
+  await eventually(() => calls === 2 && !copy.status.connected);
+  copy.appendText("/text", "kept");
+  renewal.resolve(valid);
+  await copy.flush();
+  assert.deepEqual(statuses, [[false, 0], [false, 1], [true, 1], [true, 0]]);
+  assert.equal(await followed, "doc");
+  assert.equal(await other.tasks.result((await other.tasks.add(1)).id, {waitMs: 60_000}), 2);
+  await answers("after");
+  const replacing = other.answer(() => {}, {signal: stop.signal});
+  await session;
+  assert.equal(calls, 2);
+  stop.abort();
+  await Promise.allSettled([worker, replacing]);
+});
+
+test("a stopped copy shows its value if it has unsent edits or a token function", async t => {
+  const only = await create();
+  const copies =
+      await Promise.all([only.token, only.token, () => only.token].map(token => connect(t, token).state.copy("x")));
+  const [idle, editing, renewing] = copies;
+  editing.onStatus(({connected, pendingEdits}) => !connected && pendingEdits === 0 && editing.appendText("/text", "a"));
+  await revoke(only);
+  await eventually(() => copies.every(copy => copy.status.error?.status === 401));
+  assert.throws(() => idle.value, {status: 401});
+  assert.deepEqual([idle.unsentEdits, renewing.value, editing.value], [undefined, {}, {text: "a"}]);
+  assert.deepEqual(editing.unsentEdits, {count: 1, value: {text: "a"}, confirmed: {}});
+  await assert.rejects(editing.close(), {status: 401});
+});
