@@ -8,8 +8,6 @@ from typing import Any
 
 from moaiflow import Hub
 
-# Marks where the next token goes, wherever the person's typing has moved that place.
-CURSOR = "\N{LEFT THREE EIGHTHS BLOCK}"
 ADVICE = "start with the smallest version that works, show it to one customer, and write down what they ask for."
 
 
@@ -21,13 +19,9 @@ def tokens() -> Iterator[str]:
 
 
 def write_note(plan: Any, todo: dict[str, Any]) -> None:
-    with plan.edit() as draft:
-        draft.value["notes"] = draft.value.get("notes", "") + f"\n\n{todo['text']}:{CURSOR}"
+    plan.append_text("/notes", f"\n\n{todo['text']}:", new_run=True)
     for token in tokens():
-        with plan.edit() as draft:
-            draft.value["notes"] = draft.value["notes"].replace(CURSOR, token + CURSOR, 1)
-    with plan.edit() as draft:
-        draft.value["notes"] = draft.value["notes"].replace(CURSOR, "", 1)
+        plan.append_text("/notes", token)
     with plan.edit() as draft:
         for each in draft.value["todos"]:
             if each["id"] == todo["id"] and each["status"] == "new":

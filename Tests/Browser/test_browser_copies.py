@@ -124,6 +124,26 @@ class BrowserCopyTests(BrowserClientTestCase):
         self.press("Use mine")
         eventually(lambda: self.value_of("#title") == "Launch on Friday" and not self.texts("#conflicts li"))
 
+    def test_use_mine_settles_a_refused_run_that_has_grown(self) -> None:
+        self.open_example({"title": "Wait 30 seconds"})
+        # The page's clock stands still, so the run does not end on a slow machine.
+        self.evaluate(HOLD_EDITS + "const now = performance.now(); let n = 0; performance.now = () => now + n++;")
+        self.field("#title")
+        self.browser.execute_script("title.setSelectionRange(5, 7)")
+        self.types("9")
+        self.swarm.join("ann").state.update("plan", lambda _: {"title": "Wait 60 seconds"})
+        self.browser.execute_script("release()")
+        self.sees("Use mine")
+        self.types("0")
+        eventually(lambda: ["90" in text for text in self.texts("#conflicts li")] == [True])
+        self.assertEqual(self.value_of("#title"), "Wait 60 seconds")
+        self.browser.refresh()
+        self.sees("Use mine")
+        self.browser.save_screenshot(f"{os.environ['PAGE_PICTURES']}/browser-conflict.png")
+        self.press("Use mine")
+        eventually(lambda: self.value_of("#title") == "Wait 90 seconds" and not self.texts("#conflicts li"))
+        self.assertEqual(list(self.swarm.state.conflicts()), [])
+
     @pytest.mark.essential
     def test_the_page_outlasts_a_restart_and_closes_its_copy_when_it_is_reloaded(self) -> None:
         self.open_example({"title": "Draft"})

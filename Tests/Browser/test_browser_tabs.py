@@ -1,5 +1,8 @@
 """Tests copies in several tabs, and in pages that the browser suspends."""
 
+import os
+import subprocess
+
 import pytest
 from browser_client import HOLD_EDITS, BrowserClientTestCase
 from real_hub import eventually
@@ -7,6 +10,16 @@ from real_hub import eventually
 OPEN = "window.copy = await me.state.copy('board');"
 APPEND = "copy.edit(draft => draft.value.log.push(values[0]));"
 FLUSH = "await copy.flush(); return [...copy.value.log];"
+# Counts the function's calls, and the streams that the tab reads.
+WITH_TOKEN_FUNCTION = """
+    const real = fetch;
+    window.streams = [];
+    window.fetch = (url, options) => {
+      if (url.includes("/copies/events")) streams.push(options.signal);
+      return real(url, options);
+    };
+    window.calls = 0;
+    window.me = new hub.constructor(values[0], {token: async () => values[1][calls++]}).swarm().join("kim");"""
 
 
 @pytest.mark.slow
@@ -57,6 +70,29 @@ class TabTests(BrowserClientTestCase):
         for number, tab in enumerate(others):
             self.assertEqual(self.evaluate_in(tab, "release();" + FLUSH), list(range(number + 1)))
         self.assertEqual(self.swarm.state.value("board"), {"log": [0, 1]})
+
+    def test_tabs_with_a_token_function_share_a_stream_before_and_after_a_renewal(self) -> None:
+        tokens = [self.secret, self.token("kim")]
+        tabs = []
+        for number in range(3):
+            self.browser.switch_to.new_window("tab")
+            self.load_client(self.url)
+            self.evaluate(WITH_TOKEN_FUNCTION + OPEN, self.url, tokens)
+            self.evaluate(HOLD_EDITS + APPEND, number)
+            tabs.append(self.browser.current_window_handle)
+
+        def total(expression: str) -> int:
+            return sum(self.evaluate_in(tab, f"return {expression};") for tab in tabs)
+
+        streams = "streams.filter(signal => !signal.aborted).length"
+        eventually(lambda: total(streams) == 1)
+        revoke = ["token", "revoke", self.secret.split("_")[1], "--data", f"{self.hub.folder.name}/data"]
+        subprocess.run([os.environ["MOAI_FLOW"], *revoke], check=True, capture_output=True)
+        eventually(lambda: total("calls") == 6)
+        for number, tab in enumerate(tabs):
+            self.assertEqual(self.evaluate_in(tab, "release();" + FLUSH), list(range(number + 1)))
+        eventually(lambda: total(streams) == 1)
+        self.assertEqual(total("calls"), 6)
 
     @pytest.mark.real_time
     def test_a_tab_takes_over_if_the_tab_with_the_stream_stops_responding(self) -> None:

@@ -252,6 +252,30 @@ class BoundFieldTests(TypingTestCase):
             self.shortcut(key)
             self.assertEqual([self.shown(), self.stored()], [expected, expected.replace("|", "")])
 
+    def test_undo_in_another_input_reaches_that_input_and_spares_the_shared_text(self) -> None:
+        self.open_text("")
+        self.evaluate("window.query = document.body.appendChild(document.createElement('input')); query.focus();")
+        self.types("typo")
+        self.evaluate("field.focus();")
+        self.types("notes")
+        self.evaluate("query.focus();")
+        for _ in range(4):
+            self.shortcut("z")
+        self.assertEqual([self.evaluate("return query.value;"), self.shown(), self.stored()], ["", "notes|", "notes"])
+
+    def test_the_caret_and_undo_follow_the_exact_steps_that_a_page_has_missed(self) -> None:
+        self.open_text("aaaa")
+        self.select(2)
+        self.types("a")
+        self.evaluate(CATCH_UP + HOLD_EDITS.replace("/edits", "/open"))
+        self.evaluate("for (const type of ['freeze', 'resume']) document.dispatchEvent(new Event(type));")
+        with self.agent.copy("doc") as copy:
+            copy.replace_text("/text", 0, 0, "aa")
+        self.evaluate("release();" + CATCH_UP)
+        self.assertEqual(self.shown(), "aaaaa|aa")
+        self.shortcut("z")
+        self.assertEqual(self.shown(), "aaaa|aa")
+
     @pytest.mark.essential
     def test_stored_line_ends_stay(self) -> None:
         self.open_text("a\r\nb\r\nc")
