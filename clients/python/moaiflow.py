@@ -4952,6 +4952,10 @@ class _TokenSource:
                 self.current = None
         return True
 
+    def has_expired_in_wait(self, error: HubError) -> bool:
+        """Whether the hub had accepted the new token of a long poll, so that its 401 is no second refusal."""
+        return self.function is not None and error.status == 401 and "while the request waited" in error.detail
+
     def request(self, function: Callable[[], object], now: float, timeout: float) -> _TokenCall:
         """Returns the call to wait for, and starts `function` unless a call is running within its time."""
         calls = self._own_calls
@@ -8708,7 +8712,8 @@ class _CopyRoster:
         self._outage = None
         self._to_open = dict.fromkeys(self.copies.values())
 
-    def disconnect(self) -> None:
+    def disconnect(self, *, is_restart: bool = False) -> None:
+        """During a restart of the loops, the copies count as connected until an attempt fails."""
         self.stream = None
         for due in (self._to_open, self._turns, self._paused, self._to_confirm, self._deadlines, self._stray_ids):
             due.clear()
@@ -8716,7 +8721,7 @@ class _CopyRoster:
         self.release([copy for copy in self._to_close if copy.is_read_only])
         self._end_suspensions(list(self._to_suspend))
         for copy in self.copies.values():
-            copy.disconnect()
+            (copy.state if is_restart else copy).disconnect()
 
     def receive_event(self, name: str, event: dict[str, JSON], now: float) -> None:
         """Raises _MustReconnect if a patch does not fit."""
@@ -9007,7 +9012,9 @@ class _Client:
         if it certainly had no effect, so it uses a new connection instead of an idle one that the hub may be about to
         close.
         """
+        route = path
         path += _query_string(query)
+        wait_end = time.monotonic() + wait_ms / 1000
         headers = dict(headers or {})
         data = None
         if body is not None:
@@ -9043,6 +9050,13 @@ class _Client:
                         method, endpoint, path, patience=0.0 if is_final else patience, timeout=self.timeout,
                         is_ambiguous=is_ambiguous) from failure.error
             except HubError as error:
+                if wait_ms and self._tokens.has_expired_in_wait(error):
+                    wait_ms = max(0, round((wait_end - time.monotonic()) * 1000))
+                    if isinstance(body, dict) and "wait_ms" in body:
+                        data = _encode_json(body | {"wait_ms": wait_ms})
+                    elif query and "wait_ms" in query:
+                        path = route + _query_string(query | {"wait_ms": wait_ms})
+                    continue
                 error._was_retried = may_be_applied
                 if is_ambiguous:
                     error._note_lost_response()
@@ -9494,6 +9508,7 @@ class _CopyLink:
                 endpoint, "GET", path, "text/event-stream", {"Accept": "text/event-stream"}, timeout,
                 self._stream_waits)
         parser = _EventParser()
+        is_cancelled = False
         try:
             with contextlib.closing(_BodyReader(download, timeout)) as reader:
                 while (chunk := reader.next_chunk()) is not None:
@@ -9506,9 +9521,13 @@ class _CopyLink:
                         self._roster.check_openings(time.monotonic())
                         self._wake_sender()
             raise _AttemptFailed(http.client.HTTPException("the stream ended unexpectedly"))
+        except BaseException as error:
+            # The end of `asyncio.run` cancels this loop, which then starts again so that the copies can flush.
+            is_cancelled = not isinstance(error, (Exception, WaitEnded))
+            raise
         finally:
             with self._lock:
-                self._roster.disconnect()
+                self._roster.disconnect(is_restart=is_cancelled)
                 if self._request_waits is not None:
                     self._request_waits.end()
                 self._request_waits = None
@@ -9542,6 +9561,7 @@ class _CopyLink:
         if self._failures == 1:
             _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, summary)
         with self._lock:
+            self._roster.disconnect()
             if is_permanent:
                 for copy in [copy for copy in self._roster.copies.values() if copy.is_new and copy.store is None]:
                     self._roster.remove(copy, error)

@@ -89,6 +89,12 @@ class TokenFunctionTests(unittest.TestCase):
         self.join(self.issue).work(lambda _: self.revoke(), until_empty=True, handle_signals=False)
         self.assertEqual([self.boss.swarm.task(id)["state"] for id in tasks], ["completed"] * 3)
 
+    @pytest.mark.real_time
+    def test_a_wait_outlasts_several_tokens(self) -> None:
+        lifetimes = [None, 1500, 1500]
+        ann = self.join(lambda: self.admin.create_token("agent", agent="ann", expires_in_ms=lifetimes.pop())["token"])
+        self.assertEqual((ann.claim(1, wait_ms=4000), lifetimes), ([], []))
+
     def test_a_copy_keeps_its_edits_while_the_function_raises(self) -> None:
         tokens = [self.issue()]
         copy = self.join(tokens.pop).state.copy(self.key)

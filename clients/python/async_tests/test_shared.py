@@ -41,6 +41,7 @@ class SharedTests(unittest.TestCase):
     def test_copy_stores(self) -> None:
         self.check("test_copy_stores")
 
+    @pytest.mark.real_time
     def test_token_functions(self) -> None:
         self.check("test_token_functions")
 

@@ -126,7 +126,8 @@ class _CopyRoster:
         self._outage = None
         self._to_open = dict.fromkeys(self.copies.values())
 
-    def disconnect(self) -> None:
+    def disconnect(self, *, is_restart: bool = False) -> None:
+        """During a restart of the loops, the copies count as connected until an attempt fails."""
         self.stream = None
         for due in (self._to_open, self._turns, self._paused, self._to_confirm, self._deadlines, self._stray_ids):
             due.clear()
@@ -134,7 +135,7 @@ class _CopyRoster:
         self.release([copy for copy in self._to_close if copy.is_read_only])
         self._end_suspensions(list(self._to_suspend))
         for copy in self.copies.values():
-            copy.disconnect()
+            (copy.state if is_restart else copy).disconnect()
 
     def receive_event(self, name: str, event: dict[str, JSON], now: float) -> None:
         """Raises _MustReconnect if a patch does not fit."""

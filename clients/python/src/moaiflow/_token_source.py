@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ._endpoint import _clean_token
+from ._errors import HubError
 
 # A call that hangs keeps its thread. With this many, the client waits for them instead of starting another.
 _MAX_TOKEN_CALLS = 16
@@ -63,6 +64,10 @@ class _TokenSource:
             if self.current is refused:
                 self.current = None
         return True
+
+    def has_expired_in_wait(self, error: HubError) -> bool:
+        """Whether the hub had accepted the new token of a long poll, so that its 401 is no second refusal."""
+        return self.function is not None and error.status == 401 and "while the request waited" in error.detail
 
     def request(self, function: Callable[[], object], now: float, timeout: float) -> _TokenCall:
         """Returns the call to wait for, and starts `function` unless a call is running within its time."""

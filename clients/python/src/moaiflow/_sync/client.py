@@ -74,7 +74,9 @@ class _Client:
         if it certainly had no effect, so it uses a new connection instead of an idle one that the hub may be about to
         close.
         """
+        route = path
         path += _query_string(query)
+        wait_end = time.monotonic() + wait_ms / 1000
         headers = dict(headers or {})
         data = None
         if body is not None:
@@ -110,6 +112,13 @@ class _Client:
                         method, endpoint, path, patience=0.0 if is_final else patience, timeout=self.timeout,
                         is_ambiguous=is_ambiguous) from failure.error
             except HubError as error:
+                if wait_ms and self._tokens.has_expired_in_wait(error):
+                    wait_ms = max(0, round((wait_end - time.monotonic()) * 1000))
+                    if isinstance(body, dict) and "wait_ms" in body:
+                        data = _encode_json(body | {"wait_ms": wait_ms})
+                    elif query and "wait_ms" in query:
+                        path = route + _query_string(query | {"wait_ms": wait_ms})
+                    continue
                 error._was_retried = may_be_applied
                 if is_ambiguous:
                     error._note_lost_response()

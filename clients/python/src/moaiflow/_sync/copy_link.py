@@ -161,6 +161,7 @@ class _CopyLink:
                 endpoint, "GET", path, "text/event-stream", {"Accept": "text/event-stream"}, timeout,
                 self._stream_waits)
         parser = _EventParser()
+        is_cancelled = False
         try:
             with contextlib.closing(_BodyReader(download, timeout)) as reader:
                 while (chunk := reader.next_chunk()) is not None:
@@ -173,9 +174,13 @@ class _CopyLink:
                         self._roster.check_openings(time.monotonic())
                         self._wake_sender()
             raise _AttemptFailed(http.client.HTTPException("the stream ended unexpectedly"))
+        except BaseException as error:
+            # The end of `asyncio.run` cancels this loop, which then starts again so that the copies can flush.
+            is_cancelled = not isinstance(error, (Exception, WaitEnded))
+            raise
         finally:
             with self._lock:
-                self._roster.disconnect()
+                self._roster.disconnect(is_restart=is_cancelled)
                 if self._request_waits is not None:
                     self._request_waits.end()
                 self._request_waits = None
@@ -209,6 +214,7 @@ class _CopyLink:
         if self._failures == 1:
             _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, summary)
         with self._lock:
+            self._roster.disconnect()
             if is_permanent:
                 for copy in [copy for copy in self._roster.copies.values() if copy.is_new and copy.store is None]:
                     self._roster.remove(copy, error)
