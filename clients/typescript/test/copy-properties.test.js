@@ -11,6 +11,9 @@ import {CopyState} from "../dist/copy/state/copy-state.js";
 import {movePatch} from "../dist/copy/state/moving.js";
 import {Outbox} from "../dist/copy/state/outbox.js";
 import {applyPatch, diff, PatchMismatch} from "../dist/copy/state/patch.js";
+import {Ledger} from "../dist/copy/store/ledger.js";
+import {Contents} from "../dist/copy/store/reading.js";
+import {Recorder} from "../dist/copy/store/recorder.js";
 import {applySplices} from "../dist/copy/values/splices.js";
 import {seeded} from "./support/random.js";
 
@@ -183,6 +186,30 @@ seeded(60, "copies converge through collisions and rejections, and raise exactly
     random.pick([edit, deliver, deliver, client => hub.send(client)])(random.pick(hub.clients));
   }
   hub.settle();
+});
+
+seeded(30, "each prefix of a store's log restores the confirmed value, and each edit with its marks", random => {
+  const hub = new ModelHub({list: [{text: "one"}], text: "some text"}, 2);
+  const [stored] = hub.clients;
+  const moment = {now: 0, wallMs: 0};
+  const recorder = new Recorder({...stored, earlierIds: [], ownId: "a", revision: 0, refused: []}, {});
+  const summaryOf =
+      state => [state.confirmed, Array.from(state.replay(), ({edit,
+                                                              ...values}) => [edit.n, edit.followsRejected, values])];
+  let contents;
+  const save = () => {
+    const {index, json} = recorder.next(moment);
+    if (index === 0) contents = new Contents();
+    contents.apply(JSON.parse(json));
+    const state = new CopyState("key", "document");
+    assert.deepEqual(
+        summaryOf(new Ledger(state, new Outbox(state), "b", contents, moment).state), summaryOf(stored.state));
+  };
+  const edit = ({state}) => state.commit(state.beginDraft(), randomEdit(random, state.shown), 0);
+  const deliver = client => hub.deliver(client);
+  for (let turn = 0; turn < 150; turn++) {
+    random.pick([save, edit, deliver, deliver, client => hub.send(client)])(random.pick(hub.clients));
+  }
 });
 
 seeded(1000, "two changes of a field converge in either order, and keep each other's insertions", random => {

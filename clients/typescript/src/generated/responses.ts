@@ -455,6 +455,7 @@ export interface PendingWrite {
   ops?: Array<AppliedOperation>;
   patch?: Array<{
     at?: number;
+    contested?: boolean;
     continues?: boolean;
     index?: number;
     line?: number;
@@ -542,6 +543,16 @@ export interface KeyEvent {
   patch?: Array<DocumentChange>;
   revision: number;
   rewind?: {agentId?: string; revision?: number; since?: number};
+  textStep?: {
+    at?: number;
+    contested?: boolean;
+    continues?: boolean;
+    index?: number;
+    line?: number;
+    new?: Json;
+    old?: Json;
+    path: string;
+  };
   timestamp: string;
   version: number;
   via?: string;

@@ -223,7 +223,7 @@ export interface Routes {
     response: Responses.BatchResult;
   };
   "POST ~/copies/close": {
-    body: {agentId?: string; copies: ReadonlyArray<string>};
+    body: {agentId?: string; copies: ReadonlyArray<string>; suspendOn?: string};
     response: {closed: boolean};
   };
   "POST ~/copies/confirm": {
@@ -272,6 +272,7 @@ export interface Routes {
         followsRejected?: boolean;
         from?: ReadonlyArray<{
           at?: number;
+          contested?: boolean;
           continues?: boolean;
           index?: number;
           line?: number;
@@ -284,6 +285,7 @@ export interface Routes {
         overwrites?: boolean;
         patch?: ReadonlyArray<{
           at?: number;
+          contested?: boolean;
           continues?: boolean;
           index?: number;
           line?: number;
