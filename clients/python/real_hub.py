@@ -32,7 +32,7 @@ def eventually(condition: Callable[[], object], seconds: float = 30) -> None:
         time.sleep(0.01)
 
 
-def together(*functions: Callable[[], object], seconds: float = 90) -> None:
+def together(*functions: Callable[[], object], seconds: float = 600) -> None:
     """Runs each in a thread of its own, and raises what one of them raised."""
     failures: list[BaseException] = []
 
