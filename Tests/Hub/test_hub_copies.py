@@ -1,11 +1,15 @@
 """Rule 5.9: full syncs on one hub, with copies that fail and with copies of a released client."""
 
+import contextlib
 import importlib.util
+import json
 import sys
 import unittest
+import urllib.request
 from pathlib import Path
 
 from copy_syncs import LONG_MS, CopySyncs, agreement, url_of
+from moaiflow import HubError
 from real_hub import RealHub
 
 RELEASED_CLIENT = Path(__file__).resolve().parents[1] / "Released" / "66b4355b" / "moaiflow.py"
@@ -14,6 +18,18 @@ RELEASED_CLIENT = Path(__file__).resolve().parents[1] / "Released" / "66b4355b" 
 class OneHub(CopySyncs, unittest.TestCase):
     def setUp(self):
         self.use(self.closing(RealHub()))
+
+
+def test_the_conflicts_of_a_key_include_writes_that_changed_nothing():
+    with contextlib.closing(RealHub()) as hub:
+        swarm = hub.client.swarm()
+        for key in "plan", "other":
+            swarm.join("ann").state.merge(key, {"title": "mine"})
+            with contextlib.suppress(HubError):
+                swarm.join(f"loser-of-{key}").state.merge(key, {"title": "yours"}, base=0)
+        for start in "since=0", "before=100":
+            with urllib.request.urlopen(f"{hub.url}/v1/swarms/default/log?kind=conflict&key=plan&{start}") as response:
+                assert [entry["agent_id"] for entry in json.load(response)["entries"]] == ["loser-of-plan"]
 
 
 class ReleasedClient(unittest.TestCase):

@@ -111,7 +111,15 @@ struct BackwardLog: Sendable {
     }
     for other in subjects.dropFirst() {
       let keys = selected.map { HistoryKey(subject: other.bytes, revision: $0) }
-      selected = try await find(keys, journal).map(\.revision).sorted(by: >)
+      var found = Set(try await find(keys, journal).map(\.revision))
+      // A write that lost changed nothing, so the index does not list it under its key.
+      if filter.kind == .conflict, case .key(let key) = other {
+        for revision in selected where !found.contains(revision) {
+          let entry = try await read(revision, journal).entry(after: revision - 1)
+          if entry.stateKeys.contains(key) { found.insert(revision) }
+        }
+      }
+      selected = found.sorted(by: >)
     }
     return selected
   }

@@ -13,7 +13,7 @@ package struct LogFilter: Sendable, Hashable {
   package var agent: AgentID?
   /// A task that the entry changed.
   package var task: TaskID?
-  /// A key that the entry changed.
+  /// A key that the entry changed. For a conflict, it can also be a key whose write lost or was refused.
   package var key: StateKey?
   package var kind: Kind?
   /// The first and last time of the append, in milliseconds since 1970.
@@ -62,7 +62,10 @@ package struct LogReader: Sendable {
       var isSelected = filter.includes(time: step.stored.appendedAt)
       if isSelected, !subjects.isEmpty {
         let effects = EntryEffects(step.entry, step.applied, in: replay.state)
-        isSelected = subjects.allSatisfy { !effects.records(about: $0).isEmpty }
+        isSelected = subjects.allSatisfy { [filter] subject in
+          if filter.kind == .conflict, case .key(let key) = subject, step.entry.stateKeys.contains(key) { return true }
+          return !effects.records(about: subject).isEmpty
+        }
       }
       var item = LogPage.Item(
         revision: step.stored.revision, appendedAt: step.stored.appendedAt, entry: step.entry,
