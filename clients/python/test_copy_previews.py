@@ -10,7 +10,6 @@ import pytest
 import use_package  # noqa: F401
 
 # isort: split
-from moaiflow import HubError
 from moaiflow._copy_changes import _ChangeQueue
 from moaiflow._copy_roster import _CopyRoster
 from moaiflow._frozen import _freeze
@@ -288,14 +287,3 @@ def test_an_edit_that_is_not_valid_unicode_is_not_recorded() -> None:
         with pytest.raises(ValueError, match="surrogates"):
             session.edit(value)
     assert (session.log.value, session.log.newest) == ({"typed": "a"}, 0)
-
-
-def test_an_edit_is_sent_again_without_its_mark_if_the_hub_does_not_know_contested_steps() -> None:
-    session = Session({"typed": "ab"})
-    session.edit({"typed": ""})
-    session.write([{"path": "/typed", "at": 0, "old": "a", "new": ""}])
-    session.deliver()
-    error = HubError(400, {"code": "invalid_request", "field": "/edits/0/patch/0/contested"})
-    assert not session.state.receive_error(session.state.next_request(0), error, 0).decided
-    (edit,) = session.state.next_request(1).body["edits"]
-    assert edit["patch"] == [{"path": "/typed", "at": 0, "old": "b", "new": ""}]

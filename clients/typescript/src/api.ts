@@ -102,8 +102,12 @@ export class Api {
     const deadline = performance.now() + checkDuration("waitMs", options.waitMs ?? 0);
     while (true) {
       const started = performance.now();
-      const result = await ask(Math.ceil(Math.max(0, Math.min(deadline - started, MAX_WAIT_MS))) || undefined);
-      if (isDone(result) || performance.now() >= deadline) return result;
+      try {
+        const result = await ask(Math.ceil(Math.max(0, Math.min(deadline - started, MAX_WAIT_MS))) || undefined);
+        if (isDone(result) || performance.now() >= deadline) return result;
+      } catch (error) {
+        if (!this.transport.tokens.hasExpiredInWait(error)) throw error;
+      }
       const restMs = Math.min(started + MIN_POLL_INTERVAL_MS, deadline) - performance.now();
       if (restMs > 0) await sleep(restMs, options.signal);
     }
@@ -111,8 +115,12 @@ export class Api {
 
   /** Repeats a long poll for as long as the hub rejects it with `code`, or until the wait is over. */
   async pollPast<T>(code: ErrorCode, options: WaitOptions, ask: Poll<T>): Promise<T> {
-    const settle = async (waitMs?: number) => (await Promise.allSettled([ask(waitMs)]))[0];
-    const last = await this.poll(options, settle, each => each.status === "fulfilled" || !hasCode(each.reason, code));
+    const settle = async (waitMs?: number) => {
+      const [result] = await Promise.allSettled([ask(waitMs)]);
+      if (result.status === "rejected" && !hasCode(result.reason, code)) throw result.reason;
+      return result;
+    };
+    const last = await this.poll(options, settle, each => each.status === "fulfilled");
     if (last.status === "rejected") throw last.reason;
     return last.value;
   }

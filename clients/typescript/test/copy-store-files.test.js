@@ -8,8 +8,8 @@ import {join} from "node:path";
 import {newFolder, range, startSwitch, test} from "./support/fixtures.js";
 import {Random} from "./support/random.js";
 
-const SAMPLE = await readFile(
-    new URL("../../../Tests/Released/copy-stores/typescript/version-1/typescript.store", import.meta.url));
+const SAMPLE =
+    await readFile(new URL("../../../Tests/Released/copy-stores/node/version-1/typescript.store", import.meta.url));
 
 /** Returns a function that makes a store with the given file. */
 async function offline({proxy, connect}) {

@@ -18,6 +18,7 @@ const PAGES = {
   resolution: "docs/ConflictResolution.md",
   synchronization: "docs/StateSynchronization.md",
   copies: "docs/Copies.md",
+  offline: "docs/Offline.md",
   documents: "docs/Documents.md",
   typed: "docs/TypedDocuments.md",
   readme: "clients/typescript/README.md"

@@ -76,6 +76,20 @@ test("a copy, a stream, a session and a worker continue with a new token", async
   await Promise.allSettled([worker, replacing]);
 });
 
+test("a wait outlasts several tokens", async t => {
+  const other = connect(t, valid);
+  const hub = new Hub(realHub.url, {token: valid});
+  t.after(() => hub.close());
+  let calls = 0;
+  const bob = connect(t, async () => {
+    if (++calls < 3) return (await hub.createToken({role: "admin", expiresInMs: 2000})).token;
+    await other.tasks.add("late");
+    return valid;
+  });
+  assert.ok(await bob.tasks.claim({waitMs: 120_000}));
+  assert.equal(calls, 3);
+});
+
 test("a stopped copy shows its value if it has unsent edits or a token function", async t => {
   const only = await create();
   const copies =

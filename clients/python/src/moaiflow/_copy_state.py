@@ -8,7 +8,7 @@ import math
 from dataclasses import dataclass, field
 
 from ._earlier_ids import _EarlierID, _widened_rejection
-from ._edit_requests import _drop_contested_marks, _next_edits
+from ._edit_requests import _next_edits
 from ._edits import _EditLog
 from ._errors import EditRejected, HubError, Unreachable, _is_transient
 from ._frozen import _ABSENT, _freeze
@@ -80,8 +80,6 @@ class _CopyState:
         self._openings = 0
         self._needs_whole = False
         self._has_stale_base = False
-        # Hubs up to 0.6.0 refuse a step with `contested`.
-        self._omits_contested = False
         # The numbers of the last edit that was sent, that the hub has, and that must be sent alone.
         self._sent = 0
         self._accepted = 0
@@ -187,7 +185,6 @@ class _CopyState:
         self.is_open = True
         self._openings += 1
         self._needs_whole = False
-        self._omits_contested = False
         self._accepted = 0
         for flush in self._flushes:
             flush.revision = None
@@ -230,8 +227,6 @@ class _CopyState:
         oldest = self.edits.decided + 1
         last = oldest if oldest <= self._alone_until else self._last_sendable
         body: dict[str, JSON] = {"edits": _next_edits(self.edits, last, now, has_base=not self._has_stale_base)}
-        if self._omits_contested:
-            _drop_contested_marks(body["edits"])
         if self.edits.pending[0].patch and not self._has_stale_base:
             body["base"] = self.edits.cursor
         self._sent = max(self._sent, body["edits"][-1]["n"])
@@ -265,9 +260,6 @@ class _CopyState:
             return _Effects()
         if error.status not in _UNREADABLE or not edits:
             raise error
-        if "contested" in str(error) and _drop_contested_marks(edits):
-            self._omits_contested = True
-            return _Effects()
         if len(edits) > 1:
             self._alone_until = edits[-1]["n"]
             return _Effects()

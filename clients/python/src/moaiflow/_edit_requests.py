@@ -75,14 +75,6 @@ def _patch_fields(log: _EditLog, edit: _PendingEdit, lead: list[_Step]) -> dict[
     return fields
 
 
-def _drop_contested_marks(edits: list[dict[str, JSON]]) -> bool:
-    """Returns whether there were any. It leaves the pending edits' own steps as they are."""
-    marked = [edit for edit in edits if any("contested" in step for step in edit.get("patch", ()))]
-    for edit in marked:
-        edit["patch"] = [{name: step[name] for name in step if name != "contested"} for step in edit["patch"]]
-    return bool(marked)
-
-
 def _request_size(edit: dict[str, JSON]) -> int:
     """The approximate bytes that an edit takes in a request. It does not encode the many edits of a run."""
     patch = edit.get("patch", ())

@@ -275,6 +275,9 @@ class _EditLog:
         if self.kind in ("counter", "set"):
             self._shown = self._with_operations(confirmed)
         elif self.kind == "document" and (self.pending or self.runs.ends):
+            # The hub replaces a short string as a whole if only the copy's own edits have made it a typed text.
+            if patch and any("at" not in step and self.policy.is_typed(step["path"]) for step in patch):
+                patch = None
             foreign = patch if patch is not None and not edits else self._foreign_steps(edits, confirmed)
             moved = self._move_previews(confirmed, foreign, has_undone=has_marked)
             self._shown = self._previews.shown(shown)

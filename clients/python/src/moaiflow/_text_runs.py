@@ -35,13 +35,16 @@ class _LatestRun:
         new = _value_at(shown, self.path)
         start = self.start
         end = self.end
+        # If nothing differs there, the conflict has been settled for this run.
+        differs = False
         for step in _text_differences(self.path, old, new, is_typed=True) if old != new else ():
             old_end = step["at"] + _utf8_length(step["old"])
             growth = step["at"] + _utf8_length(step["new"]) - old_end
             if step["at"] <= end:
+                differs = differs or old_end >= start
                 start = start + growth if old_end < start else min(start, step["at"])
                 end = max(end, old_end) + growth
-        return start <= offset <= end
+        return differs and start <= offset <= end
 
     def extend(self, text: str, after: JSON) -> None:
         self.end += _utf8_length(text)
@@ -116,7 +119,9 @@ class _TextRuns:
 
     def note_outcomes(self, decided: list[_PendingEdit], pending: Sequence[_PendingEdit], now: float) -> None:
         self._appends = {path: each for path, each in self._appends.items() if self.append_end(path, now)}
-        conflicts = (edit for edit in decided if edit.rejection and edit.rejection.code == "merge_conflict")
+        conflicts = [edit for edit in decided if edit.rejection and edit.rejection.code == "merge_conflict"]
+        if pending and pending[-1].follows_rejected:
+            conflicts += [edit for edit in decided if edit.is_contested]
         if (run := self.latest) and any(edit.number >= run.first_edit for edit in conflicts):
             run.refused_until = now + _REFUSAL_MEMORY
         steps = next((edit.preview for edit in reversed(decided) if edit.rejection is None), None)

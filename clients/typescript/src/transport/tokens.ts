@@ -47,6 +47,11 @@ export class Tokens {
     if (this.canRenew && this.valid === grant) this.valid = undefined;
   }
 
+  /** Whether the hub had accepted the new token of a long poll, so that its 401 is no second refusal. */
+  hasExpiredInWait(error: unknown): boolean {
+    return this.canRenew && error instanceof HubError && error.problem.detail.endsWith("while the request waited");
+  }
+
   /** Runs `attempt` with the token. After a 401, it runs once more with a new token. */
   async authorize<T>(signal: AbortSignal, liveness: Liveness, attempt: (token: string) => Promise<T>): Promise<T> {
     const grant = this.valid ?? await this.get(signal, liveness);

@@ -32,8 +32,6 @@ export class Outbox {
   private aloneUpTo = 0;
   /** Set from `stale_base` until a request succeeds. */
   private omitsBase = false;
-  /** Set once the hub may have refused `contested`, which hubs up to 0.6.0 do not know. */
-  private omitsContested = false;
   private requestedAt = -Infinity;
 
   constructor(private readonly state: CopyState) {}
@@ -56,7 +54,6 @@ export class Outbox {
   noteOpened(): void {
     this.isOpen = true;
     this.accepted = 0;
-    this.omitsContested = false;
   }
 
   /** Returns the oldest pending edits, and counts them as sent. `now` is by the clock that timed the edits. */
@@ -91,10 +88,6 @@ export class Outbox {
       this.omitsBase = true;
       return "resend";
     }
-    if (status === 400 && edits.some(edit => "patch" in edit && edit.patch.some(step => step.contested))) {
-      this.omitsContested = true;
-      return "resend";
-    }
     const last = edits.at(-1);
     if (!last || !UNACCEPTABLE.includes(status)) return "fail";
     if (edits.length === 1) return "reject";
@@ -118,7 +111,7 @@ export class Outbox {
       if (hasBase && !isTyping && this.typedPreviewOf(edit)?.some(step => isChanged(step.path))) return;
       yield {
         n: edit.n,
-        patch: this.omitsContested ? patch.map(({contested, ...step}) => step) : patch,
+        patch,
         from: from.length > 0 ? from : undefined,
         followsRejected: edit.followsRejected || undefined,
         overwrites: state.kind !== "document" || undefined,
