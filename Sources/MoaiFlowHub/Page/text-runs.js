@@ -4,8 +4,16 @@
 const pauseLimit = 60_000;
 /** The number of edits whose text a run keeps. */
 const editLimit = 1000;
+/** The number of characters before an edit that are kept to tell where it was typed. */
+const leadLimit = 64;
 
-/** @typedef {{removed: string, added: string, at?: number}} TextEdit `at` counts bytes of UTF-8 */
+/**
+ * @typedef {object} TextEdit
+ * @property {string} removed
+ * @property {string} added
+ * @property {number} [at] the exact offset, in bytes of UTF-8
+ * @property {string} [lead] the text before an edit that a comparison has found
+ */
 
 /**
  * @typedef {object} TextRun
@@ -34,7 +42,23 @@ function textEdit({at, line, old: before = line && "", new: after = line && ""})
   if (/[\ud800-\udbff]/.test(before.charAt(start - 1))) start -= 1;
   while (end < shorter - start && before.at(-1 - end) === after.at(-1 - end)) end += 1;
   if (/[\udc00-\udfff]/.test(before.charAt(before.length - end))) end -= 1;
-  return {removed: before.slice(start, before.length - end), added: after.slice(start, after.length - end)};
+  const lead = before.slice(Math.max(0, start - leadLimit), start);
+  return {removed: before.slice(start, before.length - end), added: after.slice(start, after.length - end), lead};
+}
+
+/**
+ * The text of an edit. A comparison cannot tell " t" before a space from "t " after it, so this takes the place that
+ * continues the author's typing.
+ * @param {TextEdit} edit
+ * @param {string} typed the text that the run has added so far
+ */
+function addedText({removed, added, lead = ""}, typed) {
+  const whole = lead + added;
+  for (let start = lead.length; start > 0 && !removed; start -= 1) {
+    if (lead.endsWith(typed.slice(-leadLimit / 2), start)) return whole.slice(start, start + added.length);
+    if (whole[start - 1] !== whole[start - 1 + added.length]) break;
+  }
+  return added;
 }
 
 /**
@@ -42,9 +66,10 @@ function textEdit({at, line, old: before = line && "", new: after = line && ""})
  * @param {Json} change has the fields of a change in a key's history, and `state_key`
  * @returns {TextRun | null}
  */
-export function startRun({state_key: key, patch = [], revision, first_revision: first, version, timestamp}) {
+export function startRun({state_key: key, patch = [], text_step: exact, revision, first_revision: first, ...change}) {
+  const {version, timestamp} = change;
   const edits = [];
-  for (const step of patch) {
+  for (const step of exact && patch.length ? [exact] : patch) {
     const edit = step.path === patch[0].path && textEdit(step);
     // A replaced line or short string, such as a new status, is a write of its own.
     if (!edit || (edit.removed && edit.added && edit.at === undefined && !first)) return null;
@@ -144,7 +169,7 @@ export function textOfRun({edits, isCut}) {
       const parts = isForward ? [removed, edit.removed] : [edit.removed, removed];
       removed = parts.filter(Boolean).join(hasMoved ? " … " : "");
     }
-    added += edit.added;
+    added += addedText(edit, added);
   });
   return {removed, added: isCut && added ? `…${added}` : added};
 }
