@@ -151,7 +151,7 @@ let package = Package(
     .executableTarget(
       name: "example-main-job", dependencies: ["MoaiFlow"], path: "Examples/MainJob/Sources", swiftSettings: features),
     .executableTarget(
-      name: "scenario-driver", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowClient"],
+      name: "scenario-driver", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowSQLite"],
       path: "Tests/Scenarios/drivers/swift", swiftSettings: features),
     .executableTarget(
       name: "simulate",

@@ -1,7 +1,7 @@
 import MoaiCRDT
 import MoaiFlow
 
-/// Two parts: a value as JSON, and the binary form of a patch or of a kept write.
+/// Two parts: a value as JSON, and the binary form of a patch, a kept write or a record of a copy's store.
 ///
 /// A patch that is accepted has exactly these bytes. If it applies, its reverse restores the value.
 package enum PatchTarget: FuzzTarget {
@@ -12,6 +12,7 @@ package enum PatchTarget: FuzzTarget {
     let value = try? JSONParser().parse(parts.part())
     let bytes = parts.part()
     let isKeptWrite = (try? KeptRequest(decoding: bytes)) != nil
+    _ = try? CopyLogRecord(decoding: bytes)
     var reader = ByteReader(bytes)
     guard let patch = try? DocumentPatch(from: &reader), reader.isAtEnd else { return isKeptWrite }
     var writer = ByteWriter()

@@ -22,13 +22,29 @@ public struct HubClient: Sendable {
     try self.init(url, token: token, options: options, folder: nil)
   }
 
+  /// Connects with a token that can change, such as one that expires.
+  ///
+  /// The client calls `token` before its first request, and once after the hub has refused a token. It then repeats the
+  /// request, and its copies, streams and workers continue. If the function throws, the client retries as it does after a
+  /// connection error.
+  ///
+  /// - Throws: `.invalid` if `url` is not the address of a hub.
+  public init(
+    _ url: String, token: @escaping @Sendable () async throws -> String, options: HubClientOptions = HubClientOptions()
+  ) throws(SwarmError) {
+    transport = HubTransport(
+      bases: try HubClient.bases(in: url), tokens: TokenSource(provider: token, timeout: options.timeout),
+      options: options, folder: nil)
+  }
+
   /// - Parameter folder: whose hub it is, wherever that listens, and by which id it knows itself.
   init(
     _ url: String, token: String?, options: HubClientOptions = HubClientOptions(),
     folder: (path: String, hub: String)?
   ) throws(SwarmError) {
     let bases = try HubClient.bases(in: url)
-    transport = HubTransport(bases: bases, token: try HubClient.secret(token), options: options, folder: folder)
+    transport = HubTransport(
+      bases: bases, tokens: TokenSource(try HubClient.secret(token)), options: options, folder: folder)
   }
 
   /// A token as it goes into a header: files end with a line break, and some begin with a byte-order mark.

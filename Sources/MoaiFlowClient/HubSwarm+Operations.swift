@@ -19,6 +19,10 @@ extension HubSwarm {
       } catch {
         if case .cancelled = error, let written { return written }
         if let value = operation.recover(error) { return value }
+        // The hub had accepted this token, so it is no second refusal. The next request renews it.
+        if transport.tokens.isRenewable, case .denied(let why) = error, why.hasSuffix("while the request waited") {
+          continue
+        }
         guard operation.isPending(error), deadline > .now else { throw error }
       }
       await transport.rest(after: start, until: deadline)

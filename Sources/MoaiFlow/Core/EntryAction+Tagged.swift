@@ -8,6 +8,7 @@ extension Entry.Action {
     case failedCheck = 2
     case submission = 3
     case approval = 4
+    case suspension = 5
   }
 
   /// The optional terms of a write.
@@ -54,6 +55,10 @@ extension Entry.Action {
       begin(.approval)
       command.encode(into: &writer)
       plan.encode(into: &writer)
+    case .copies(.suspend(let copies, let stream), _):
+      begin(.suspension)
+      writer.list(copies) { $1.fixed64($0.rawValue) }
+      writer.fixed64(stream)
     case .command, .conflict, .copies, .settingsChange, .notificationClaim, .agentSweep:
       preconditionFailure("this action has an earlier version")
     }
@@ -75,6 +80,7 @@ extension Entry.Action {
     case .failedCheck: self = .failedCheck(try reader.key("check.key"), try reader.path("check.path"))
     case .submission: self = .submission(try Command(from: &reader), try reader.pendingChanges())
     case .approval: self = .approval(try Command(from: &reader), try ApprovalPlan(from: &reader))
+    case .suspension: self = .copies(.suspend(try reader.copyIDs(), stream: try reader.fixed64("copy.stream")), nil)
     case nil: throw reader.failure(.malformed("\(number) is not an action"), "entry.action")
     }
     guard flags == Flags(of: self), fitsItsCommand else {
@@ -89,7 +95,7 @@ extension Entry.Action {
       changes.count == 1 && changes[0] != nil && writes.isEmpty && specification.allowsChange
     case .submission(.question(.ask(let question, _), _), let changes): changes.count == question.choices.count
     case .approval(.consensus(.propose, _), _), .approval(.question(.ask, _), _): false
-    case .approval(.consensus, _), .approval(.question, _), .failedCheck: true
+    case .approval(.consensus, _), .approval(.question, _), .failedCheck, .copies: true
     default: false
     }
   }

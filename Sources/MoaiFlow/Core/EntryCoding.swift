@@ -26,7 +26,7 @@ extension Entry {
   static let settingsChangeVersion: UInt64 = 11
   /// The version of an entry that names its action with a tag. It has the rules of version 9.
   ///
-  /// Only an entry with checks, or one that submits or approves a change, has this version.
+  /// Only an entry with checks, or one that submits or approves a change or suspends copies, has this version.
   static let taggedVersion: UInt64 = 12
 
   /// The most bytes that an entry has beside its command.
@@ -137,6 +137,7 @@ extension Entry.Action {
       let needsCopyRules = terms.copyEdit != nil || !terms.verdicts.isEmpty
       return max(command.version, needsCopyRules ? Entry.copyRulesVersion : Entry.documentRulesVersion)
     case .conflict(let conflict): return conflict.copyEdit == nil ? Entry.documentRulesVersion : Entry.copyRulesVersion
+    case .copies(.suspend, _): return Entry.taggedVersion
     case .copies, .agentSweep: return Entry.copyRulesVersion
     case .settingsChange: return Entry.settingsChangeVersion
     case .failedCheck, .submission, .approval: return Entry.taggedVersion

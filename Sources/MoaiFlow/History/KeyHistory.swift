@@ -44,6 +44,8 @@ public struct HistoryPage: Sendable, Hashable {
     public internal(set) var combined: [CombinedChange] = []
     /// Set if the change is a run of several entries, of which it is the last.
     package internal(set) var firstRevision: Revision?
+    /// If the query combines runs, the exact step of a change that is typing or streaming.
+    var textStep: DocumentChange?
     /// The patch in the form that the history index stores.
     var documentPatch: DocumentPatch?
     /// Set if the content or the patch must still be read from the journal.

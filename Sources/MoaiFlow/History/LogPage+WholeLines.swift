@@ -64,6 +64,4 @@ extension Swarm {
     }
     return page
   }
-
-  private func snapshot(of key: StateKey) -> DocumentSnapshot { machine.snapshot(of: key) }
 }

@@ -26,6 +26,7 @@ extension HistoryPage.Change {
   .adding(\.patch) { .some("patch", $0, DocumentChange.form.form) }
   .adding(\.combined) { .some("combined", $0, CombinedChange.form.form) }
   .adding(\.firstRevision) { .optional("first_revision", $0, .integer) }
+  .adding(\.textStep) { .optional("text_step", $0, DocumentChange.stepForm.form) }
 }
 
 extension TaskHistoryPage {

@@ -47,6 +47,7 @@ extension DocumentChange {
   /// The form of the copy protocol, which also has text steps.
   package static let stepForm = form.adding(\.offset) { .optional("at", $0, .count) }
     .adding(\.continuesRun) { .mark("continues", $0) }
+    .adding(\.isContested) { .mark("contested", $0) }
 }
 
 extension MergeRules {

@@ -50,7 +50,10 @@ struct EventSource {
         for event in events {
           pauses.reset()
           if event.name == "end" {
-            let reason = (try? JSONParser().parse(event.data))?["reason"]?.stringValue ?? ""
+            let end = try? JSONParser().parse(event.data)
+            let reason = end?["reason"]?.stringValue ?? ""
+            // The next attempt renews the token.
+            if reason == "revoked", end?["replaced"] != true, transport.tokens.isRenewable { return nil }
             if reason == "deleted" || reason == "revoked" { return .said(reason) }
             return nil
           }

@@ -6,7 +6,10 @@ import Synchronization
 
 extension HubSwarm: CopyHost {
   package var copySettings: CopySettings {
-    .remote(timeout: transport.options.timeout, patience: transport.options.patience)
+    var settings = CopySettings.remote(timeout: transport.options.timeout, patience: transport.options.patience)
+    settings.swarm = name
+    settings.hasTokenFunction = transport.tokens.isRenewable
+    return settings
   }
 
   package var sharedCopyLink: CopyLink {
@@ -61,6 +64,6 @@ extension HubSwarm: CopyHost {
       // The connection is lost, and the caller connects again.
     }
     if reason == "deleted" { throw .engine(.noSuchSwarm(name)) }
-    if reason == "revoked" { throw .denied("the token has expired or was revoked") }
+    if reason == "revoked", !transport.tokens.isRenewable { throw .denied("the token has expired or was revoked") }
   }
 }

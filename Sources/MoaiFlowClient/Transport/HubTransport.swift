@@ -27,7 +27,7 @@ final class HubTransport: Sendable {
   private let bases: [String]
   /// The data folder in which to look up the hub's new address after a failure.
   private let folder: String?
-  private let token: String?
+  let tokens: TokenSource
   /// For requests, each of which has its own deadline.
   private let requests: HTTPClient
   /// For streams, which have only a read timeout, and for requests that are never retried. It does not reuse
@@ -42,12 +42,12 @@ final class HubTransport: Sendable {
   private let sent = Atomic(0)
   private let received = Atomic(0)
 
-  init(bases: [String], token: String?, options: HubClientOptions, folder: (path: String, hub: String)?) {
+  init(bases: [String], tokens: TokenSource, options: HubClientOptions, folder: (path: String, hub: String)?) {
     self.bases = bases
     seen = options.positions ?? SeenPositions()
     place = Mutex(Place(url: bases[0], hub: folder?.hub))
     self.folder = folder?.path
-    self.token = token
+    self.tokens = tokens
     self.options = options
     requests = HubTransport.client(silence: nil)
     streams = HubTransport.client(silence: options.silence)
@@ -240,7 +240,7 @@ final class HubTransport: Sendable {
     }
     do {
       let limit = (options.timeout + call.wait).amount
-      let response = try await client.execute(request, timeout: limit)
+      let response = try await tokens.authorizing(request) { try await client.execute($0, timeout: limit) }
       let body = try await collect(response.body)
       received.wrappingAdd(body.readableBytes, ordering: .relaxed)
       note(response.headers.first(name: "Moai-Cursor"), of: call, from: base)
@@ -252,6 +252,8 @@ final class HubTransport: Sendable {
         return .unreached("a different hub is now listening at \(base)")
       }
       return .reply(reply)
+    } catch SwarmError.unreachable(let why) {
+      return .unreached(why)
     } catch  where Task.isCancelled {
       return .lost("the calling task was cancelled before \(base) had answered")
     } catch let error as HTTPClientError where error == .remoteConnectionClosed {
@@ -311,7 +313,6 @@ final class HubTransport: Sendable {
     request.headers.add(name: "User-Agent", value: "moaiflow-swift/\(Release.version)")
     if let hub = place.hub { request.headers.add(name: "Moai-Hub", value: hub) }
     request.method = HTTPMethod(rawValue: call.method.rawValue)
-    if let token { request.headers.add(name: "Authorization", value: "Bearer \(token)") }
     if let cursor = call.swarm.flatMap(seen.cursor) { request.headers.add(name: "Moai-Cursor", value: "\(cursor)") }
     if options.consistency != .session, call.method == .get {
       request.headers.add(name: "Moai-Consistency", value: options.consistency.rawValue)
@@ -329,7 +330,7 @@ final class HubTransport: Sendable {
     request.url += target
     request.method = HTTPMethod(rawValue: method)
     if !body.isEmpty { request.body = .bytes(ByteBuffer(bytes: body)) }
-    return try await requests.execute(request, timeout: .hours(24))
+    return try await tokens.authorizing(request) { try await requests.execute($0, timeout: .hours(24)) }
   }
 
   private func note(_ cursor: String?, of call: HubCall, from hub: String) {
@@ -382,7 +383,9 @@ final class HubTransport: Sendable {
   ) async throws(SwarmError) -> HTTPClientResponse.Body {
     let asked = base
     do {
-      let response = try await client.execute(request(call, headers), deadline: .distantFuture)
+      let response = try await tokens.authorizing(request(call, headers)) {
+        try await client.execute($0, deadline: .distantFuture)
+      }
       try await HubTransport.requireOwn(response, of: type, at: base, call)
       note(response.headers.first(name: "Moai-Cursor"), of: call, from: asked)
       return response.body

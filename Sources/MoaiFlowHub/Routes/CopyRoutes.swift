@@ -34,13 +34,16 @@ extension Route {
       return .json(["opened": true])
     },
     Route(
-      .post, "\(swarm)/copies/close", "Close synchronized copies", needs: .write, takes: [copyIDs, .author],
+      .post, "\(swarm)/copies/close", "Close synchronized copies", needs: .write,
+      takes: [copyIDs, .text("suspend_on"), .author],
       answers: [.flag("closed").required]
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
       let copies = try body.copyIDs(atMost: CopyCommand.limit)
-      try await hub.swarm(of: request).run(.closeCopies(copies, by: author.agent, via: author.via))
+      let stream = body.optional("suspend_on") == nil ? nil : try body.streamID("suspend_on")
+      try await hub.swarm(of: request).run(
+        .closeCopies(copies, suspendingOn: stream, by: author.agent, via: author.via))
       return .json(["closed": true])
     },
     Route(

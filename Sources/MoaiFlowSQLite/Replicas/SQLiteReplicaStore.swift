@@ -2,7 +2,7 @@ import Foundation
 package import GRDB
 public import MoaiFlow
 
-/// An offline replica in a folder of its own: one SQLite file, `replica.sqlite`.
+/// An offline replica or a stored copy in a folder of its own: one SQLite file, `replica.sqlite`.
 ///
 /// What a commit returned is on the disk (`synchronous = FULL`), and every record carries a checksum that reading checks.
 /// One store at a time holds the folder. A copy of the folder is another replica that says it is this one; the journal
@@ -12,6 +12,12 @@ public final class SQLiteReplicaStore: ReplicaStore {
   /// "MoaR" in ASCII.
   static let applicationID: Int32 = 0x4D6F_6152
   static let version: Int32 = 1
+  private static let table = """
+    CREATE TABLE record (
+      kind INTEGER NOT NULL, id BLOB NOT NULL, bytes BLOB NOT NULL, checksum INTEGER NOT NULL,
+      PRIMARY KEY (kind, id)
+    ) STRICT, WITHOUT ROWID
+    """
 
   private let path: String
   private let queue: DatabaseQueue
@@ -48,27 +54,40 @@ public final class SQLiteReplicaStore: ReplicaStore {
       // What is read is what stays, also after a crash.
       try commits.settle(db)
       var records: [StoredRecord] = []
-      try RawStatement(db, "SELECT kind, id, bytes, checksum FROM record ORDER BY kind, id").query { _ in
-      } row: { row in
-        guard let table = UInt8(exactly: row.int64(0)) else {
-          throw JournalError.damaged("\(path): a record belongs to an unknown table")
-        }
-        let record = StoredRecord(.init(table: table, id: row.bytes(1)), row.bytes(2))
-        guard record.checksum == row.int64(3) else {
-          throw JournalError.damaged(
-            "\(path): the record \(record.position) does not match its checksum")
-        }
-        records.append(record)
-        return true
-      }
+      try SQLiteReplicaStore.read(db, at: path, into: &records)
       return records
+    }
+  }
+
+  private static func read(_ db: Database, at path: String, into records: inout [StoredRecord]) throws {
+    try RawStatement(db, "SELECT kind, id, bytes, checksum FROM record ORDER BY kind, id").query { _ in
+    } row: { row in
+      guard let table = UInt8(exactly: row.int64(0)) else {
+        throw JournalError.damaged("\(path): a record belongs to an unknown table")
+      }
+      let record = StoredRecord(.init(table: table, id: row.bytes(1)), row.bytes(2))
+      guard record.checksum == row.int64(3) else {
+        throw JournalError.damaged("\(path): the record \(record.position) does not match its checksum")
+      }
+      records.append(record)
+      return true
     }
   }
 
   public func commit(_ changes: [StoredRecord]) async throws(JournalError) {
     guard !changes.isEmpty else { return try await run { _ in } }
+    try await write(changes, replacingAll: false)
+  }
+
+  private func write(_ changes: [StoredRecord], replacingAll: Bool) async throws(JournalError) {
     try await run { [commits] db in
       try commits.commit(db) {
+        if replacingAll {
+          // Deleting the rows would have to read the damaged pages.
+          let count = try Int.fetchOne(db, sql: "SELECT count(*) FROM sqlite_master") ?? 0
+          try db.execute(sql: "ALTER TABLE record RENAME TO damaged_\(count)")
+          try db.execute(sql: SQLiteReplicaStore.table)
+        }
         let insert = try db.cachedStatement(
           sql: "INSERT OR REPLACE INTO record (kind, id, bytes, checksum) VALUES (?, ?, ?, ?)")
         let delete = try db.cachedStatement(sql: "DELETE FROM record WHERE kind = ? AND id = ?")
@@ -148,15 +167,28 @@ public final class SQLiteReplicaStore: ReplicaStore {
     try db.inTransaction(.immediate) {
       try db.execute(
         sql: """
-          CREATE TABLE record (
-            kind INTEGER NOT NULL, id BLOB NOT NULL, bytes BLOB NOT NULL, checksum INTEGER NOT NULL,
-            PRIMARY KEY (kind, id)
-          ) STRICT, WITHOUT ROWID;
+          \(table);
           PRAGMA application_id = \(applicationID);
           PRAGMA user_version = \(version);
           """)
       return .commit
     }
+  }
+}
+
+extension SQLiteReplicaStore: SalvageableStore {
+  package func readableRecords() async -> [StoredRecord] {
+    let records = try? await run { [path] db in
+      var records: [StoredRecord] = []
+      try? SQLiteReplicaStore.read(db, at: path, into: &records)
+      return records
+    }
+    return records ?? []
+  }
+
+  package func salvage(keeping records: [StoredRecord]) async throws(JournalError) -> String {
+    try await write(records, replacingAll: true)
+    return "a table of \(path)"
   }
 }
 

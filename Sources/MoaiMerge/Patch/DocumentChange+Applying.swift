@@ -6,11 +6,11 @@ extension DocumentPatch {
     DocumentPatch(from: old, to: new).allChanges ?? DocumentPatch.replace(old: old, new: new).changes
   }
 
-  /// The same with text steps.
+  /// The same with a text step for each changed word.
   package static func textSteps(from old: StateValue?, to new: StateValue?, isTyped: (DocumentPath) -> Bool)
     -> [DocumentChange]
   {
-    DocumentPatch(from: old, to: new).textSteps(on: old, isTyped: isTyped)
+    DocumentPatch(from: old, to: new).exactSteps(on: old, isTyped: isTyped)
       ?? DocumentPatch.replace(old: old, new: new).changes
   }
 }

@@ -31,6 +31,7 @@ extension DocumentChange {
     guard let own = extent, let other = foreign.extent, (offset == nil) == (foreign.offset == nil) else {
       return .collision(withRemoval: false)
     }
+    if let move = sharingRemoval(with: foreign) { return move }
     let isTie = own.range.isEmpty && own.range == other.range
     if other.range.upperBound <= own.range.lowerBound, !(isTie && continuesRun) {
       local.shift(by: other.growth)
@@ -42,11 +43,28 @@ extension DocumentChange {
     return .moved(local: local, foreign: foreign)
   }
 
+  /// The move of two steps in one text, if their authors have removed the same characters.
+  private func sharingRemoval(with foreign: DocumentChange) -> Move? {
+    guard let own = splice, let other = foreign.splice, own.offset <= other.range.upperBound,
+      other.offset <= own.range.upperBound
+    else { return nil }
+    guard other.new.count == 0 else {
+      let bothReplace = isContested || foreign.isContested && continuesRun && own.new.count > 0
+      return bothReplace ? .collision(withRemoval: true) : nil
+    }
+    guard own.range.overlaps(other.range), own.new.count == 0 || own.range == other.range else { return nil }
+    var local = DocumentChange(own.after(removing: other.range), at: path, continuesRun: continuesRun)
+    local.isContested = true
+    return .moved(local: local, foreign: DocumentChange(other.after(removing: own.range), at: path))
+  }
+
   /// One step with the effect of this one and the next, if they form a run (`docs/internals/CopyProtocol.md`, "Runs").
   package func followed(by next: DocumentChange) -> DocumentChange? {
     guard path == next.path else { return nil }
     if let splice {
-      return next.splice.flatMap(splice.followed).map { DocumentChange($0, at: path, continuesRun: continuesRun) }
+      var run = next.splice.flatMap(splice.followed).map { DocumentChange($0, at: path, continuesRun: continuesRun) }
+      run?.isContested = isContested || next.isContested
+      return run
     }
     guard let index, old == [], next.old == [], let items = new?.arrayValue, let more = next.new?.arrayValue,
       next.index.map({ $0 - items.count }) == index
@@ -81,11 +99,13 @@ extension DocumentChange {
 
 extension [DocumentChange] {
   /// Moves these steps past a foreign step, and that step past them. After a collision, both are unchanged.
+  ///
+  /// The caller must drop the foreign step if it ``DocumentChange/isEmpty`` afterwards.
   package mutating func move(past foreign: inout DocumentChange) -> DocumentChange.Collision? {
     var moved: [DocumentChange] = []
     var other = foreign
     for step in self {
-      switch step.moved(past: other) {
+      switch other.isEmpty ? .moved(local: step, foreign: other) : step.moved(past: other) {
       case .collision(let withRemoval): return DocumentChange.Collision(path: step.path, isWithRemoval: withRemoval)
       case .moved(let local, let foreign):
         moved.append(local)
@@ -95,5 +115,23 @@ extension [DocumentChange] {
     self = moved
     foreign = other
     return nil
+  }
+
+  /// Moves these steps and foreign ones past each other. After a collision, both lists are only partly moved.
+  package mutating func move(past foreign: inout [DocumentChange]) -> DocumentChange.Collision? {
+    defer { foreign.removeAll(where: \.isEmpty) }
+    for index in foreign.indices {
+      if let collision = move(past: &foreign[index]) { return collision }
+    }
+    return nil
+  }
+}
+
+extension TextSplice {
+  /// This splice in a text from which an overlapping range has been removed.
+  fileprivate func after(removing gone: Range<Int>) -> TextSplice {
+    var rest = Array(old.string.utf8)
+    rest.removeSubrange(gone.clamped(to: range).shifted(by: -offset))
+    return TextSplice(offset: min(offset, gone.lowerBound), old: UTF8String(bytes: rest), new: new)
   }
 }

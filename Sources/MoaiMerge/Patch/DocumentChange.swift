@@ -17,6 +17,8 @@ public struct DocumentChange: Sendable, Hashable {
   package var offset: Int?
   /// Whether a text step continues its author's typing, so that no concurrent insertion may come before it.
   package var continuesRun = false
+  /// Whether a text step's author has removed characters at its place that another author has removed too.
+  package var isContested = false
 
   package init(path: DocumentPath, index: Int?, line: Int?, old: StateValue?, new: StateValue?) {
     self.path = path
@@ -40,6 +42,9 @@ extension DocumentChange {
     else { return nil }
     return TextSplice(offset: offset, old: old, new: new)
   }
+
+  /// Whether it is a text step that neither removes nor adds.
+  package var isEmpty: Bool { offset != nil && old == "" && new == "" }
 
   /// Whether it changes a part of a text.
   var isInText: Bool { line != nil || offset != nil }

@@ -28,17 +28,39 @@ extension DocumentPatch {
     }
   }
 
-  /// The patch as the steps of the copy protocol.
+  /// The patch as the steps of the copy protocol, with one text step for each range of changed lines.
   ///
   /// - Parameter isTyped: whether the string at a path has the rule ``MergeRule/text``.
   package func textSteps(on old: StateValue?, isTyped: (DocumentPath) -> Bool) -> [DocumentChange]? {
+    steps(on: old, isTyped: isTyped) { $0.textChanges(in: $1, takesWords: $2) }
+  }
+
+  /// The same with one text step for each changed word, so that concurrent typing between them keeps its place.
+  package func exactSteps(on old: StateValue?, isTyped: (DocumentPath) -> Bool) -> [DocumentChange]? {
+    var diff = TextDiff()
+    return steps(on: old, isTyped: isTyped) { patch, text, takesWords in
+      var typed: [TextChange]?
+      if case .text(let changes) = patch, changes.count == 1 { typed = changes }
+      if let typed, !typed[0].splice.replaces { return typed }
+      let new = (try? patch.applied(to: .string(text)))?.text ?? text
+      let splices = diff.splices(from: text, to: new, takesWords: takesWords)
+      if let typed, splices.count == 1, typed[0].splice.old.count < DocumentPatch.shortStringBytes { return typed }
+      // Steps have no line numbers.
+      return splices.map { TextChange(splice: $0, lines: 0..<0, newLineCount: 0) }
+    }
+  }
+
+  private func steps(
+    on old: StateValue?, isTyped: (DocumentPath) -> Bool,
+    _ changes: (DocumentPatch, _ text: UTF8String, _ takesWords: Bool) -> [TextChange]
+  ) -> [DocumentChange]? {
     convertingTexts(of: old) { patch, text, path in
       // An exact step stays exact, even if only the edit that made it had the rule.
       let takesWords = patch.hasTextChanges || isTyped(path)
       guard takesWords || text.count >= DocumentPatch.shortStringBytes || text.hasLineBreak else {
         return .replace(old: .string(text), new: try? patch.applied(to: .string(text)))
       }
-      return .text(patch.textChanges(in: text, takesWords: takesWords))
+      return .text(changes(patch, text, takesWords))
     }.allChanges
   }
 
@@ -101,7 +123,7 @@ extension DocumentPatch {
     switch self {
     case .text(let changes): return changes
     case .replace(_, .string(let new)):
-      return [text.withBytes { TextChange(TextSplice(from: text, to: new, takesWords: takesWords), in: $0) }]
+      return [text.withBytes { TextChange(TextSplice(between: text, and: new, takesWords: takesWords), in: $0) }]
     case .lines(let changes):
       var offset = 0
       var line = 0
@@ -112,7 +134,7 @@ extension DocumentPatch {
             line += 1
           }
           // The first and last lines of a change differ, so the splice touches all of them.
-          let splice = TextSplice(from: change.old, to: change.new, takesWords: takesWords)
+          let splice = TextSplice(between: change.old, and: change.new, takesWords: takesWords)
           return TextChange(
             splice: splice.shifted(by: offset), lines: line..<line + change.old.lineCount,
             newLineCount: change.new.lineCount)
@@ -132,5 +154,15 @@ extension DocumentPatch.TextChange {
     self.init(
       splice: splice, lines: line..<line + splice.old.withBytes(\.lineBreakCount) + open,
       newLineCount: splice.new.withBytes(\.lineBreakCount) + open)
+  }
+}
+
+extension TextSplice {
+  /// The smallest splice. An insertion or removal that fits in several places cuts no word in two, if it can.
+  fileprivate init(between old: UTF8String, and new: UTF8String, takesWords: Bool) {
+    self.init(from: old, to: new, takesWords: takesWords)
+    guard !replaces, offset < min(old.count, new.count) else { return }
+    let aligned = TextSplice(from: old, to: new, keeping: .tokens)
+    if !aligned.replaces { self = aligned }
   }
 }

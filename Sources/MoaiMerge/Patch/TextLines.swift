@@ -53,10 +53,14 @@ extension Bytes {
     var head = 0
     while head + 8 <= shorter, word(at: head) == other.word(at: head) { head += 8 }
     while head < shorter, self[head] == other[head] { head += 1 }
+    return (head, sharedTail(with: other, atMost: shorter - head))
+  }
+
+  func sharedTail(with other: Bytes, atMost limit: Int) -> Int {
     var tail = 0
-    while head + tail + 8 <= shorter, word(at: count - tail - 8) == other.word(at: other.count - tail - 8) { tail += 8 }
-    while head + tail < shorter, self[count - tail - 1] == other[other.count - tail - 1] { tail += 1 }
-    return (head, tail)
+    while tail + 8 <= limit, word(at: count - tail - 8) == other.word(at: other.count - tail - 8) { tail += 8 }
+    while tail < limit, self[count - tail - 1] == other[other.count - tail - 1] { tail += 1 }
+    return tail
   }
 
   /// The offset after the line that contains `offset`.

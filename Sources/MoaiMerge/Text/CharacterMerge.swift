@@ -2,15 +2,15 @@ import MoaiCRDT
 
 /// Merges two versions of a typed text by characters (rule §3.13).
 ///
-/// Insertions never conflict. Two removals combine. A replacement conflicts with any removal or other replacement in
-/// the same word.
+/// Insertions never conflict, unless the other side has moved their passage. Two removals combine. A replacement conflicts
+/// with another replacement in the same word, and with a removal there of characters that it keeps.
 struct CharacterMerge {
   private struct Change {
     let side: MergeConflict.Side
     let splice: TextSplice
     /// The range of the base with the rest of its first and last word.
     let words: Range<Int>
-    /// Whether the diff gave up, so that the range may also hold unchanged text.
+    /// See ``TextDiff/Change/isCoarse``.
     let isCoarse: Bool
 
     init(_ splice: TextSplice, of side: MergeConflict.Side, in base: UTF8String, isCoarse: Bool = false) {
@@ -19,12 +19,23 @@ struct CharacterMerge {
       self.isCoarse = isCoarse
       words = base.withBytes { $0.words(around: splice.range) }
     }
+
+    /// Whether the other change only removes characters that this one removes too.
+    func includes(_ other: Change) -> Bool {
+      let removed = TextSplice(from: splice.old, to: splice.new).range.shifted(by: splice.offset)
+      let range = other.splice.range
+      return other.splice.new.count == 0 && (range == splice.range || range.clamped(to: removed) == range)
+    }
   }
 
   /// The most pairs of changes that one group compares.
   private static let pairLimit = 10_000
+  /// The bytes on each side of an insertion that identify its place.
+  private static let contextBytes = 12
 
   private let base: UTF8String
+  private let texts: Sides<UTF8String>
+  private let budget: MergeBudget
   private let start: TypedRun.Start
   /// The changes of both sides, in the order of their words.
   private let changes: [Change]
@@ -32,10 +43,14 @@ struct CharacterMerge {
   /// - Parameter run: the written side's change, if it is known exactly.
   init(_ texts: Sides<UTF8String>, run: TypedRun?, budget: MergeBudget) {
     base = texts.base
+    self.texts = texts
+    self.budget = budget
     start = run?.start ?? .new
     let stored = CharacterMerge.changes(from: texts.base, to: texts.stored, of: .stored, budget: budget)
+    // A released client sends a whole rewrite as one replacement, which is therefore compared again.
+    let exact = run.flatMap { $0.splice.replacesSeveralWords ? nil : $0.splice }
     let written =
-      run.map { [Change($0.splice, of: .written, in: texts.base)] }
+      exact.map { [Change($0, of: .written, in: texts.base)] }
       ?? CharacterMerge.changes(from: texts.base, to: texts.written, of: .written, budget: budget)
     changes = (stored + written).sorted { $0.words.lowerBound < $1.words.lowerBound }
   }
@@ -92,12 +107,29 @@ struct CharacterMerge {
     for own in written where own.splice.old.count > 0 {
       for other in stored where other.splice.old.count > 0 && own.words.overlaps(other.words) && !isSame(own, other) {
         if own.splice.replaces && other.splice.replaces { return .changed }
-        if own.splice.replaces || other.splice.replaces { return .removed }
+        if own.splice.replaces && !own.includes(other) || other.splice.replaces && !other.includes(own) {
+          return .removed
+        }
       }
+    }
+    if written.contains(where: { own in stored.contains { hasMoved(own, by: $0) || hasMoved($0, by: own) } }) {
+      return .changed
     }
     // The diff shows an insertion where the stored side has removed the run's text and typed it again.
     if start == .contested, stored.contains(where: { $0.splice.old.count == 0 }) { return .changed }
     return nil
+  }
+
+  /// Whether a change removes the text around an insertion, and its side has that text elsewhere.
+  private func hasMoved(_ insertion: Change, by other: Change) -> Bool {
+    let place = insertion.splice.offset
+    guard insertion.splice.old.count == 0, other.splice.range.dropFirst().contains(place) else { return false }
+    guard budget.spend(base.count / 256) else { return true }
+    let around = (place - Self.contextBytes..<place + Self.contextBytes).clamped(to: 0..<base.count)
+    let removed = around.clamped(to: other.splice.range)
+    let context = base.withBytes { Array($0[removed.count < Self.contextBytes ? around : removed]) }
+    let counts = [base, texts[other.side]].map { $0.withBytes { $0.starts(of: context, limit: .max).count } }
+    return counts[1] >= counts[0]
   }
 
   /// Whether two changes have the same effect, however far their splices reach.
@@ -133,35 +165,20 @@ struct CharacterMerge {
   {
     guard base != new else { return [] }
     let whole = TextSplice(from: base, to: new, takesWords: true)
-    guard whole.replaces else { return [Change(whole, of: side, in: base)] }
-    guard budget.spend((whole.old.count + whole.new.count) / 16) else {
+    guard !whole.replaces || budget.spend((whole.old.count + whole.new.count) / 16) else {
       return [Change(whole, of: side, in: base, isCoarse: true)]
     }
-    let oldTokens = tokens(of: whole.old)
-    let newTokens = tokens(of: whole.new)
-    var offset = whole.offset
-    var done = 0
-    return budget.diff.hunks(from: oldTokens, to: newTokens).map { hunk in
-      offset += oldTokens[done..<hunk.old.lowerBound].reduce(0) { $0 + $1.count }
-      done = hunk.old.lowerBound
-      let splice = TextSplice(
-        from: UTF8String(joining: oldTokens[hunk.old]), to: UTF8String(joining: newTokens[hunk.new]))
-      return Change(splice.shifted(by: offset), of: side, in: base, isCoarse: hunk.isCoarse)
+    var diff = TextDiff()
+    diff.sequences = budget.diff
+    defer { budget.diff = diff.sequences }
+    return diff.changes(from: base, to: new, takesWords: false).map {
+      Change($0.splice, of: side, in: base, isCoarse: $0.isCoarse)
     }
   }
+}
 
-  /// Runs of ASCII letters and digits, and each other Unicode scalar.
-  private static func tokens(of text: UTF8String) -> [UTF8String] {
-    text.withBytes { bytes in
-      var tokens: [UTF8String] = []
-      var start = 0
-      while start < bytes.count {
-        var end = max(start + 1, start + bytes.part(start..<bytes.count).words(around: 0..<0).upperBound)
-        while !bytes.isScalarBoundary(end) { end += 1 }
-        tokens.append(UTF8String(bytes: bytes.part(start..<end)))
-        start = end
-      }
-      return tokens
-    }
+extension TextSplice {
+  fileprivate var replacesSeveralWords: Bool {
+    replaces && old.string.unicodeScalars.count > 1 && old.withBytes { $0.words(around: 0..<0).count < $0.count }
   }
 }

@@ -24,6 +24,16 @@ import Testing
     }
   }
 
+  @Test func textsHaveTheSameStepsInEveryClient() throws {
+    for item in try #require(try Self.load("patches")["diffs"]?.arrayValue) {
+      let expected = try steps(item["patch"])
+      guard expected.allSatisfy({ $0.offset != nil }) else { continue }
+      let policy = try CopyPolicy.form.read(json: ["value_bytes": 1, "texts": item["texts"] ?? []])
+      let found = DocumentPatch.textSteps(from: item["old"], to: item["new"], isTyped: policy.isTyped)
+      #expect(found == expected, "\(item)")
+    }
+  }
+
   @Test func programsSeeWholeLines() throws {
     for item in try #require(try Self.load("patches")["released"]?.arrayValue) {
       #expect(try steps(item["patch"]).inWholeLines(on: item["old"]) == steps(item["released"]), "\(item)")
@@ -36,8 +46,9 @@ import Testing
       switch pair[0].moved(past: pair[1]) {
       case .collision(let withRemoval): #expect(item["collision"] == (withRemoval ? "removal" : "other"), "\(item)")
       case .moved(let local, let foreign):
-        let expected = try steps(.array([item["moved_local"], item["moved_foreign"]].compactMap(\.self)))
-        #expect([local, foreign] == expected, "\(item)")
+        let expected = try steps(
+          .array([item["moved_local"], item["moved_foreign"]].compactMap(\.self).filter { !$0.isNull }))
+        #expect((foreign.isEmpty ? [local] : [local, foreign]) == expected, "\(item)")
       }
     }
   }
@@ -86,8 +97,13 @@ private struct ScriptRun {
       do { try edit(to: step["value"] ?? .null, exact: try step["step"].flatMap { try steps([$0]).first }) } catch {
         effects["too_large"] = true
       }
+    case "append":
+      try state.append(step["text"]?.stringValue ?? "", to: step["path"]?.stringValue ?? "", startsRun: false)
+    case "wait": state.advance(to: state.value.now + (step["ms"]?.intValue ?? 0))
     case "flush": _ = state.beginFlush()
-    case "send": try expect(state.nextRequest(at: 0), toBe: step["request"] ?? .null, name)
+    case "send":
+      state.advance(to: state.value.now + 20)
+      try expect(state.nextRequest(at: 0), toBe: step["request"] ?? .null, name)
     case "response": state.take(try CopyReceipt.form.read(json: try #require(step["body"])))
     default: fail(step, &effects)
     }
@@ -104,6 +120,9 @@ private struct ScriptRun {
   private mutating func update(_ event: StateValue, _ effects: inout StateValue) throws {
     var event = event
     event["copies"] = []
+    // Swift reads a merge conflict only with these fields, which the hub always sends.
+    event["rejection"]?["conflicts"] = []
+    event["rejection"]?["conflict_count"] = 0
     guard case .update(let update)? = try CopyEvent(name: "update", data: event) else { return }
     if !update.lost.isEmpty { effects["lost"] = StateValue(update.lost.count) }
     do { effects["rejected"] = .array(try state.take(update).map { .int(Int64($0.number)) }) } catch {
@@ -167,7 +186,8 @@ private struct ScriptRun {
       case .patch(let patch):
         let seen = try patch.from.applied(to: value)
         value = try patch.steps.applied(to: seen)
-        return [seen, value, .bool(patch.followsRejected), .bool(patch.steps.contains(where: \.continuesRun))]
+        let marks = [patch.steps.contains(where: \.continuesRun), patch.steps.contains(where: \.isContested)]
+        return [seen, value, .bool(patch.followsRejected), .array(marks.map(StateValue.bool)), patch.rules.json]
       }
     }
   }

@@ -71,7 +71,7 @@ final class ScriptedCopy {
   func send(at time: Int64 = 0) async throws -> CopyEdits {
     let next = state.nextRequest(at: time)
     let request = try #require(next)
-    state.take(try await swarm.run(.edit(state.id, request, by: agent, via: nil)))
+    state.take(try await swarm.run(.edit(state.openID, request, by: agent, via: nil)))
     return request
   }
 

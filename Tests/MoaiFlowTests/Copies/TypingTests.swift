@@ -67,7 +67,7 @@ import Testing
     try ben.type("9", at: 6)
     try await ben.flush()
     try await settle()
-    #expect(try await text == "limit 60 here" && ann.rejection == nil)
+    #expect(try await text == "limit 90 here" && ben.rejection == nil)
     #expect(try await kept.count == 1)
   }
 

@@ -21,7 +21,9 @@ final class PausableClient: CopyHost, ForwardingConnection {
     self.swarm = swarm
     self.isOldHub = isOldHub
     agent = try AgentID(name)
-    copySettings = CopySettings(clock: clock, monotonic: { 0 }, makeID: swarm.copySettings.makeID)
+    copySettings = CopySettings(
+      clock: clock, monotonic: { 0 }, makeID: swarm.copySettings.makeID, wall: swarm.copySettings.wall,
+      swarm: swarm.name)
   }
 
   var base: any SwarmConnection { swarm }

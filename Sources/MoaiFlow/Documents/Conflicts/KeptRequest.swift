@@ -1,13 +1,17 @@
 package import MoaiCRDT
 
-/// Everything that a settlement needs to repeat a refused request. It does not depend on the swarm's history.
+/// Everything that a settlement needs to repeat a refused request.
 package struct KeptRequest: Sendable {
-  let writes: [WriteRequest]
+  var writes: [WriteRequest]
   /// By key, what the author of each document write had seen. It replaces the write's base.
-  let sights: [StateKey: DocumentSight]
+  var sights: [StateKey: DocumentSight]
   let lease: LeaseToken?
   /// All conflicts, with their whole values.
   let conflicts: [MergeConflict]
+  /// The bases that are not stored whole. After decoding, their writes and sights lack values until
+  /// ``Swarm/request(in:)`` restores them from ``values``.
+  var bases: [StateKey: KeptBase] = [:]
+  var values: [StateKey: KeptValues] = [:]
 
   /// The levels of a write's JSON around the values in it.
   private static let depth = ValueLimits.stored.depth + 4
@@ -29,19 +33,23 @@ package struct KeptRequest: Sendable {
       stored.json.encode(into: &writer)
       guard write.document != nil else { return }
       let sight = sights[write.key] ?? DocumentSight()
-      writer.optionalValue(sight.value)
-      for other in [value, sight.certain] {
-        writer.maybe(other) { DocumentPatch(from: sight.value, to: $0).encode(into: &$1) }
+      let base = bases[write.key]
+      func encode(_ value: StateValue, into writer: inout ByteWriter) {
+        let patch = DocumentPatch(from: sight.value, to: value)
+        (base == nil ? patch : patch.compacted(on: sight.value)).encode(into: &writer)
       }
+      writer.optionalValue(base == nil ? sight.value : .none)
+      for other in [value, sight.certain] { writer.maybe(other, encode) }
       writer.maybe(sight.scope) { $1.varint($0) }
       let flags = [
         sight.isRecreated, sight.isFromCopy, sight.followsRejected, sight.earlierWrite != nil, sight.run != nil,
-        !sight.rules.isEmpty,
+        !sight.rules.isEmpty, base != nil,
       ]
       writer.byte(flags.reversed().reduce(0) { $0 << 1 | ($1 ? 1 : 0) })
-      if let earlier = sight.earlierWrite { DocumentPatch(from: sight.value, to: earlier).encode(into: &writer) }
+      if let earlier = sight.earlierWrite { encode(earlier, into: &writer) }
       sight.run?.encode(into: &writer)
       if !sight.rules.isEmpty { sight.rules.json.encode(into: &writer) }
+      base?.encode(into: &writer)
     }
     writer.maybe(lease) { $1.lease($0) }
     writer.list(conflicts) { $0.encode(into: &$1) }
@@ -53,6 +61,8 @@ extension KeptRequest {
   package init(decoding bytes: [UInt8]) throws(DecodingFailure) {
     var reader = ByteReader(bytes)
     var sights: [StateKey: DocumentSight] = [:]
+    var bases: [StateKey: KeptBase] = [:]
+    var unrestored: [StateKey: KeptValues] = [:]
     writes = try reader.list("kept.writes") { reader throws(DecodingFailure) in
       let json = try StateValue(from: &reader, limits: ValueLimits(depth: KeptRequest.depth))
       guard var write = try? WriteRequest(json: json, at: .root) else {
@@ -60,15 +70,16 @@ extension KeptRequest {
       }
       guard var document = write.document else { return write }
       var sight = DocumentSight(value: try reader.optionalValue("kept.base"))
-      if let value = try reader.value("kept.value", from: sight.value) { document.content = .value(value) }
-      sight.certain = try reader.value("kept.certain", from: sight.value)
+      var values = KeptValues()
+      if try reader.bool("kept.value") { values.written = try DocumentPatch(from: &reader) }
+      if try reader.bool("kept.certain") { values.certain = try DocumentPatch(from: &reader) }
       sight.scope = try reader.bool("kept.scope") ? try reader.varint("kept.scope") : nil
       let flags = try reader.byte("kept.flags")
-      guard flags < 64 else { throw reader.failure(.malformed("\(flags) has unknown flags"), "kept.flags") }
+      guard flags < 128 else { throw reader.failure(.malformed("\(flags) has unknown flags"), "kept.flags") }
       sight.isRecreated = flags & 1 != 0
       sight.isFromCopy = flags & 2 != 0
       sight.followsRejected = flags & 4 != 0
-      if flags & 8 != 0 { sight.earlierWrite = try reader.patched("kept.earlier", from: sight.value) }
+      if flags & 8 != 0 { values.earlierWrite = try DocumentPatch(from: &reader) }
       if flags & 16 != 0 { sight.run = try TypedRun(from: &reader) }
       if flags & 32 != 0 {
         let json = try StateValue(from: &reader)
@@ -77,11 +88,19 @@ extension KeptRequest {
         }
         sight.rules = rules
       }
+      if flags & 64 != 0 {
+        bases[write.key] = try KeptBase(from: &reader)
+        unrestored[write.key] = values
+      } else if (try? values.restore(&document, &sight)) == nil {
+        throw reader.failure(.malformed("the patch does not fit"), "kept.value")
+      }
       sights[write.key] = sight
       write.change = .document(document)
       return write
     }
     self.sights = sights
+    self.bases = bases
+    values = unrestored
     lease = try reader.bool("kept.lease") ? try reader.lease("kept.lease") : nil
     conflicts = try reader.list("kept.conflicts", MergeConflict.init(from:))
     try reader.finish("kept")
@@ -106,16 +125,5 @@ extension TypedRun {
       throw reader.failure(.malformed("is not the start of a run"), "run.start")
     }
     self.init(path: path, splice: splice, start: start)
-  }
-}
-
-extension ByteReader {
-  fileprivate mutating func value(_ field: String, from base: StateValue?) throws(DecodingFailure) -> StateValue? {
-    try bool(field) ? try patched(field, from: base) : .none
-  }
-
-  fileprivate mutating func patched(_ field: String, from base: StateValue?) throws(DecodingFailure) -> StateValue? {
-    let patch = try DocumentPatch(from: &self)
-    do { return try patch.applied(to: base) } catch { throw failure(.malformed("the patch does not fit"), field) }
   }
 }

@@ -12,7 +12,7 @@ public struct KeptWrite: Sendable, Hashable {
   /// A listing has the first 20, shortened. A single kept write has all of them, with their whole values.
   public let conflicts: [MergeConflict]
   public let conflictCount: Int
-  /// The writes as they were sent, without their bases. Empty in a listing.
+  /// The writes as they were sent, without their bases. Empty in a listing, and if they can no longer be settled.
   public let writes: [WriteRequest]
 
   package static let form = JSONRecord<KeptWrite>(
@@ -62,7 +62,12 @@ extension StateAccess {
     let operation = SwarmOperation<KeptWrite?>(
       runLocally: { swarm throws(SwarmError) in
         guard let record = try await swarm.keptRecord(id) else { return nil }
-        return KeptWrite(id, record, request: try record.decodedRequest())
+        do throws(SwarmError) { return KeptWrite(id, record, request: try await swarm.request(in: record)) } catch {
+          guard case .trimmed = error else { throw error }
+          var request = try record.decodedRequest()
+          request.writes = []
+          return KeptWrite(id, record, request: request)
+        }
       }, request: { .get("conflicts", "\(id)") }, decode: { .init(value: try KeptWrite.form.read($0)) }, timeout: .zero,
       isCancellable: false)
     return try await connection.run(operation.nilIfNotFound())

@@ -80,7 +80,7 @@ extension Swarm {
     }
     var job = DocumentJob(writes: [], command: nil, origin: .settlement(.init(id: conflict)))
     if settlement != .discard {
-      let kept = try record.decodedRequest()
+      let kept = try await self.request(in: record)
       // A lease fences only its holder. Another agent settles with its own authority.
       let lease = request.author == record.author ? kept.lease : nil
       let settling = DocumentJob.Settling(

@@ -56,7 +56,9 @@ final class DocumentCache: Sendable {
     guard !outcome.isRepeat, case .state = outcome.result else { return }
     for write in plan.writes {
       guard case .planned(let planned) = write.change else { continue }
-      note(DocumentLink([planned], by: author, at: outcome.revision), of: write.key)
+      var link = DocumentLink([planned], by: author, at: outcome.revision)
+      if case .planned(let terms) = plan.stage { link.copyEdit = terms.copyEdit }
+      note(link, of: write.key)
       guard let sent = plan.sent[write.key] else { continue }
       note(sent, at: Place(key: write.key, revision: outcome.revision, kind: .sent), bytes: sent.encodedSize)
     }

@@ -7,6 +7,8 @@ struct DocumentLink: Sendable {
   let change: Change
   /// The key's revision before the entry. It is 0 if the key was absent, or if there is no patch.
   let previous: Revision
+  /// Set if the entry is the edit of a copy.
+  var copyEdit: CopyEditStamp?
 
   enum Change: Sendable {
     /// The entry did not write the key.
@@ -46,6 +48,7 @@ extension DocumentLink {
     case .conflict, .copies, .settingsChange, .failedCheck, .submission, .notificationClaim, .agentSweep:
       self.init([], by: entry.author, at: revision)
     }
+    copyEdit = entry.action.copyEdit
   }
 
   /// An estimate of the memory that it retains.

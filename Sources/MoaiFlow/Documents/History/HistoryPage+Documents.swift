@@ -68,6 +68,7 @@ extension DocumentVersions {
       undone += earlier[path: run.path]?.text?.count ?? 0
       change.firstRevision = older.removeFirst().revision
     }
+    if change.documentPatch?.hasTextChanges == true { change.textStep = run }
   }
 
   /// The only step of a patch, if it inserts into a string or changes a typed text.

@@ -27,8 +27,9 @@ struct DocumentJob: Sendable {
     let stamp: CopyEditStamp
     /// Has the value that the edit began with.
     let sight: DocumentSight
-    /// The revision at which the key had that value, if it is known.
-    let base: Revision?
+    let steps: [DocumentChange]
+    /// Nil if the steps from that value to a stored one are not known.
+    let base: RunBase?
     /// The kept write that a conflict of this edit replaces, because the edit includes it.
     let supersedes: Revision?
   }

@@ -42,9 +42,8 @@ struct DocumentPlanner: Sendable {
         continue
       }
       let placement = try await placement(ofRunIn: versions)
-      if case .success(let patch)? = placement, let type = versions.snapshot.type {
-        let planned = KeyWrite(key: write.key, PatchWrite(type: type, patch: patch), at: versions.snapshot.revision)
-        writes[index].change = .planned(planned)
+      if case .success(let patch)? = placement {
+        writes[index].change = .planned(KeyWrite(key: write.key, patch, at: versions.snapshot.revision))
         continue
       }
       let stored = versions.currentValue()
@@ -141,10 +140,10 @@ struct DocumentPlanner: Sendable {
 
   /// Nil unless the job is a copy's edit.
   private func placement(ofRunIn versions: DocumentVersions) async throws(SwarmError) -> Result<
-    DocumentPatch, UnplacedRun
+    PatchWrite, UnplacedRun
   >? {
     guard case .copyEdit(let run) = job.origin else { return nil }
-    return try await versions.place(run.sight, from: run.base)
+    return try await versions.place(run)
   }
 
   private func base(of write: DocumentWrite, _ versions: DocumentVersions, stored: StateValue?) async throws(SwarmError)
@@ -201,7 +200,7 @@ struct DocumentPlanner: Sendable {
         key: write.key, PatchWrite(type: snapshot.type ?? .register, patch: .unchanged), at: snapshot.revision)
     }
     let size = versions.values.reduce(0) { $0 + $1.snapshot.size }
-    var refusal = await MergeLane.run(bytes: size) { [job, fits] in
+    var refusal = await MergeLane.run(bytes: size) { [job, fits, versions] in
       let summary = conflicts.prefix(DocumentResult.conflictLimit).map(\.shortened)
       var refusal = RecordedConflict(checks: checks, conflicts: summary, count: count, copyEdit: job.terms.copyEdit)
       var room = ConflictTable.recordByteLimit
@@ -210,7 +209,14 @@ struct DocumentPlanner: Sendable {
         return room >= 0
       }
       guard areSmall, job.isWorthKeeping(after: conflicts) else { return refusal }
-      let kept = KeptRequest(writes: job.writes, sights: sights, lease: job.lease, conflicts: conflicts).encoded()
+      var request = KeptRequest(writes: job.writes, sights: sights, lease: job.lease, conflicts: conflicts)
+      for write in job.writes {
+        guard let document = write.document, let sight = sights[write.key], let own = versions[write.key] else {
+          continue
+        }
+        request.bases[write.key] = KeptBase(of: document, seeing: sight, own)
+      }
+      let kept = request.encoded()
       let bytes = Entry.frameBytes + kept.count + summary.reduce(0) { $0 + $1.json.encodedSize } + 600 * checks.count
       if kept.count <= ConflictTable.recordByteLimit, fits(bytes), (try? KeptRequest(decoding: kept)) != nil {
         refusal.kept = kept

@@ -8,41 +8,62 @@ enum UnplacedRun: Error {
   case unknown
 }
 
-extension DocumentVersions {
-  /// The most changes that a run is moved past, and the most bytes that rebuilding their versions may copy.
-  private static let movingLimit = (changes: 4_096, bytes: 256 << 20)
+/// Connects the value that a copy's edit began with to a revision of its key.
+struct RunBase: Sendable {
+  let revision: Revision
+  /// Other agents' steps, which lead from the copy's value to the key's value at the revision.
+  var missed: [DocumentChange] = []
+}
 
-  /// Adds a copy's run of typing to the current value, at its exact place (rule §3.13).
+extension DocumentVersions {
+  /// The most changes that a run is moved past, the most bytes that rebuilding their versions may copy, and the most
+  /// pairs of steps.
+  private static let movingLimit = (changes: 4_096, bytes: 256 << 20, pairs: 1 << 20)
+
+  /// Adds a copy's steps in typed texts to the current value, at their exact places (rule §3.13).
   ///
-  /// A diff cannot tell which of two equal letters is new, so the run is moved past the key's stored patches instead.
-  ///
-  /// - Parameter base: a revision at which the key had the value in the sight.
-  func place(_ sight: DocumentSight, from base: Revision?) async throws(SwarmError) -> Result<
-    DocumentPatch, UnplacedRun
-  > {
-    let rules = snapshot.rules.adding(sight.rules)
-    guard let run = sight.run, !sight.followsRejected, run.splice.old != run.splice.new, rules.hasTypedTexts
-    else { return .failure(.unknown) }
-    var step = DocumentChange(run.splice, at: run.path, continuesRun: run.start == .continued)
+  /// A diff cannot tell which of two equal letters is new, so the steps are moved past the key's stored patches instead.
+  func place(_ run: DocumentJob.CopyRun) async throws(SwarmError) -> Result<PatchWrite, UnplacedRun> {
+    let rules = snapshot.rules.adding(run.sight.rules)
+    let isTyping = { (step: DocumentChange) in step.splice != nil && rules.isTyped(step.path) }
+    guard let type = snapshot.type, !run.sight.followsRejected, run.steps.allSatisfy(isTyping) else {
+      return .failure(.unknown)
+    }
+    var steps = run.steps
     let stored = currentValue()
-    if sight.value != stored {
-      guard let base, let links = try await links(after: base) else { return .failure(.unknown) }
-      let move = await MergeLane.run(bytes: snapshot.size) { [step] in
-        self.moving(step, past: links, from: sight.value, rules: rules)
-      }
-      switch move {
-      case .success(let moved): step = moved
+    if run.sight.value != stored {
+      switch try await moving(run, upTo: snapshot.revision) {
+      case .success(let moved) where moved.value == stored && moved.own.allSatisfy(isTyping): steps = moved.own
+      case .success: return .failure(.unknown)
       case .failure(let reason): return .failure(reason)
       }
     }
-    guard rules.isTyped(step.path), let splice = step.splice,
-      let patch = DocumentPatch(splice, at: step.path.segments[...], in: stored)
-    else { return .failure(.unknown) }
-    return .success(patch)
+    guard steps.count == 1, let splice = steps[0].splice, splice.old != splice.new else {
+      return await MergeLane.run(bytes: snapshot.size) { [steps] in
+        guard let value = try? steps.applied(to: stored) else { return .failure(.unknown) }
+        return .success(PatchWrite(type: type, patch: DocumentPatch(from: stored, to: value).compacted(on: stored)))
+      }
+    }
+    guard let patch = DocumentPatch(splice, at: steps[0].path.segments[...], in: stored) else {
+      return .failure(.unknown)
+    }
+    var write = PatchWrite(type: type, patch: patch)
+    if steps[0].isContested {
+      write.report.duplicates = [DuplicateChange(path: steps[0].path, index: nil, line: nil, isNumber: false)]
+    }
+    return .success(write)
+  }
+
+  /// The base of the edit that follows a run in its request. Nil if the run has collided with another change.
+  ///
+  /// - Parameter entry: the revision of the run's entry.
+  func base(after run: DocumentJob.CopyRun, at entry: Revision) async throws(SwarmError) -> RunBase? {
+    guard case .success(let moved) = try await moving(run, upTo: entry - 1) else { return nil }
+    return RunBase(revision: entry, missed: moved.foreign)
   }
 
   /// The key's patches after a revision, oldest first. Nil if they are too many, or one change was not a patch.
-  private func links(after base: Revision) async throws(SwarmError) -> [DocumentLink]? {
+  func links(after base: Revision) async throws(SwarmError) -> [DocumentLink]? {
     let limit = min(Self.movingLimit.changes, Self.movingLimit.bytes / max(1, snapshot.size))
     guard snapshot.record != nil else { return nil }
     var links: [DocumentLink] = []
@@ -55,20 +76,40 @@ extension DocumentVersions {
     return links.reversed()
   }
 
-  private func moving(_ step: DocumentChange, past links: [DocumentLink], from base: StateValue?, rules: MergeRules)
-    -> Result<DocumentChange, UnplacedRun>
-  {
-    var own = [step]
-    var value = base
-    for link in links {
-      guard let patch = link.write?.patch, let steps = patch.textSteps(on: value, isTyped: rules.isTyped),
-        let next = try? patch.applied(to: value)
-      else { return .failure(.unknown) }
-      for var foreign in steps {
-        if let collision = own.move(past: &foreign) { return .failure(collision.isWithRemoval ? .contested : .unknown) }
+  private struct MovedRun: Sendable {
+    var own: [DocumentChange]
+    var foreign: [DocumentChange]
+    /// The value that the run's moved steps apply to.
+    var value: StateValue?
+  }
+
+  private func moving(_ run: DocumentJob.CopyRun, upTo last: Revision) async throws(SwarmError) -> Result<
+    MovedRun, UnplacedRun
+  > {
+    guard let base = run.base, let links = try await links(after: base.revision) else { return .failure(.unknown) }
+    let rules = snapshot.rules.adding(run.sight.rules)
+    return await MergeLane.run(bytes: snapshot.size) {
+      var moved = MovedRun(own: run.steps, foreign: base.missed, value: try? base.missed.applied(to: run.sight.value))
+      for link in links where link.revision <= last {
+        guard let steps = link.write?.exactSteps(advancing: &moved.value, rules: rules) else {
+          return .failure(.unknown)
+        }
+        moved.foreign += steps
       }
-      value = next
+      guard moved.own.count * moved.foreign.count <= Self.movingLimit.pairs else { return .failure(.unknown) }
+      guard let collision = moved.own.move(past: &moved.foreign) else { return .success(moved) }
+      return .failure(collision.isWithRemoval ? .contested : .unknown)
     }
-    return .success(own[0])
+  }
+}
+
+extension PatchWrite {
+  /// Applies the patch to a value, and returns its exact steps. Nil if it does not fit.
+  func exactSteps(advancing value: inout StateValue?, rules: MergeRules) -> [DocumentChange]? {
+    guard let next = try? patch.applied(to: value), var steps = patch.exactSteps(on: value, isTyped: rules.isTyped)
+    else { return nil }
+    value = next
+    if steps.count == 1, steps[0].offset != nil { steps[0].isContested = !report.duplicates.isEmpty }
+    return steps
   }
 }

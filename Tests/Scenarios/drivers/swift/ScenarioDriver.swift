@@ -8,8 +8,14 @@ import MoaiFlowClient
 struct ScenarioDriver {
   static func main() async throws {
     let arguments = CommandLine.arguments
+    if arguments.count == 4, arguments[1] == "stored" {
+      do { return try await StoredWriter.run(url: arguments[2], folder: arguments[3], commands: inputLines()) } catch {
+        print(error)
+        exit(1)
+      }
+    }
     guard arguments.count == 4, let patience = Int64(arguments[2]), let timeout = Int64(arguments[3]) else {
-      print("usage: scenario-driver URLS PATIENCE_MS TIMEOUT_MS")
+      print("usage: scenario-driver URLS PATIENCE_MS TIMEOUT_MS | stored URL FOLDER")
       exit(2)
     }
     var options = HubClientOptions()

@@ -27,13 +27,21 @@ package struct CopySettings: Sendable {
   /// How long a caller waits for a stream that cannot connect.
   var patience = Duration.seconds(30)
   var isInProcess = true
+  /// In milliseconds since 1970.
+  var wall: @Sendable () -> Int64 = { 0 }
+  /// The swarm that a store must belong to.
+  package var swarm = SwarmName.default
+  package var hasTokenFunction = false
+
+  /// The wall time minus the monotonic time.
+  var clockOffset: Int64 { wall() - monotonic() }
 
   package static func remote(timeout: Duration, patience: Duration, options: SwarmOptions = SwarmOptions())
     -> CopySettings
   {
     CopySettings(
       clock: options.clock, monotonic: options.monotonicMilliseconds, makeID: options.makeCommandID, timeout: timeout,
-      patience: patience, isInProcess: false)
+      patience: patience, isInProcess: false, wall: options.wallMilliseconds)
   }
 
   func newID() -> UInt64 {
@@ -55,7 +63,9 @@ extension WeakReference where Object == CopyLink {
 
 extension Swarm: CopyHost {
   package nonisolated var copySettings: CopySettings {
-    CopySettings(clock: options.clock, monotonic: options.monotonicMilliseconds, makeID: options.makeCommandID)
+    CopySettings(
+      clock: options.clock, monotonic: options.monotonicMilliseconds, makeID: options.makeCommandID,
+      wall: options.wallMilliseconds, swarm: name)
   }
 
   package nonisolated var sharedCopyLink: CopyLink { copyLink.withLock { $0.link(for: self) } }

@@ -29,6 +29,7 @@ extension CopyLink {
 
   func close(_ id: ReplicaID) async throws {
     guard let member = members[id] else { return }
+    if member.storage != nil { return try await closeStored(member) }
     if case .closed = member.phase { return }
     if case .open = member.phase { member.phase = .closing }
     do throws(SwarmError) {
@@ -40,6 +41,17 @@ extension CopyLink {
       guard isHarmless, member.state.value.pending.isEmpty else { throw error }
     }
     await stop(id, .closed)?.value
+    if let rejection = member.cell.rejections.withLock({ $0.takeForClose(by: .current) }) { throw rejection }
+  }
+
+  /// Closes a copy whose unsent edits stay in its store, so that a lost connection is no error.
+  private func closeStored(_ member: Member) async throws {
+    let id = member.state.id
+    if case .open = member.phase { member.phase = .closing }
+    if active.contains(id), connection.stream != nil { _ = await drain(id) }
+    stop(id, .closed)
+    await member.ending?.value
+    if let error = member.state.stored?.failure ?? member.phase.failure { throw error }
     if let rejection = member.cell.rejections.withLock({ $0.takeForClose(by: .current) }) { throw rejection }
   }
 

@@ -43,12 +43,14 @@ extension CopyLink {
   /// Reports what a copy has finished, and gives it a turn.
   func schedule(_ id: ReplicaID) {
     guard let member = members[id], active.contains(id) else { return }
+    reopenIfDrained(member)
+    saveSoon(id)
     for flush in member.cell.withState({ $0.takeFinishedFlushes() }) { member.waiters[flush]?.end(.woken) }
     for request in member.cell.withState({ $0.takeConfirmations() }) {
       if let index = connection.confirmations.firstIndex(where: { $0.request == request }) {
-        connection.confirmations[index].copies.append(id)
+        connection.confirmations[index].copies.append(member.openID)
       } else {
-        connection.confirmations.append((request, [id]))
+        connection.confirmations.append((request, [member.openID]))
       }
     }
     if connection.isDue.insert(id).inserted { connection.due.append(id) }
@@ -82,6 +84,11 @@ extension CopyLink {
     reconnect()
     switch failure {
     case nil, .cancelled?, .unreachable?:
+      // A stored copy opens and closes without a connection.
+      for member in active.sorted().compactMap({ members[$0] }) where member.storage != nil {
+        if case .open = member.phase { continue }
+        member.endWaits(with: .unreachable("the connection to the hub was lost"))
+      }
       guard let since = connection.downSince, settings.monotonic() - since >= settings.patience.milliseconds else {
         return
       }
@@ -98,7 +105,7 @@ extension CopyLink {
     connection.openingTimeout?.end()
     connection.stream = nil
     connection.confirmations = []
-    for id in active { members[id]?.cell.withState { $0.disconnect() } }
+    for id in active { members[id]?.cell.change { $0.disconnect() } }
   }
 
   private func take(_ event: CopyEvent, on stream: CopyStreamID) {
@@ -109,9 +116,9 @@ extension CopyLink {
       connection.unopened = active.sorted()
       connection.wakeUp?.yield()
     case .update(let update):
-      for id in update.copies where connection.stream == stream { take(update, for: id) }
+      for id in update.copies.compactMap({ owners[$0] }) where connection.stream == stream { take(update, for: id) }
     case .sync(let request, let copies):
-      for id in copies where connection.stream == stream {
+      for id in copies.compactMap({ owners[$0] }) where connection.stream == stream {
         members[id]?.cell.withState { $0.takeSync(request) }
         schedule(id)
       }
@@ -120,6 +127,7 @@ extension CopyLink {
 
   private func take(_ update: CopyUpdate, for id: ReplicaID) {
     guard let member = members[id], active.contains(id) else { return }
+    let refusal = member.state.limiting(update).rejection?.refusal
     let oldest = member.state.value.pending.first?.number
     let before = member.reports.hasReaders ? member.state.value.confirmed : .none
     let rejected: [CopyValue.Edit]
@@ -139,7 +147,7 @@ extension CopyLink {
     change.isOwn = oldest.map(member.state.value.hasDecided) ?? false
     change.lost = update.lost
     change.combined = update.combined
-    change.rejection = rejected.isEmpty ? nil : update.rejection?.refusal
+    change.rejection = rejected.isEmpty ? nil : refusal
     member.report(change, rejecting: rejected)
     schedule(id)
   }
@@ -194,12 +202,14 @@ extension CopyLink {
 
   /// Opens the copies that have the same agent and kind as this one.
   private func open(like first: Member, on stream: CopyStreamID) async -> Bool {
-    let group = connection.unopened.compactMap { members[$0] }.filter {
-      $0.agent == first.agent && $0.via == first.via && $0.isReadOnly == first.isReadOnly
+    let alike = connection.unopened.compactMap { members[$0] }.filter {
+      $0.agent == first.agent && $0.via == first.via && $0.isReadOnly == first.isReadOnly && $0.storage == nil
     }
-    .prefix(CopyCommand.limit)
-    let ids = Set(group.map(\.state.id))
+    // A stored copy opens alone, because its ID or its initial value can be refused.
+    let group = first.storage == nil ? alike.prefix(CopyCommand.limit) : [first]
+    let ids = Set(group.map(\.openID))
     do throws(SwarmError) {
+      if first.storage != nil { try await createKey(of: first) }
       let openings = group.map(\.state.opening)
       try await host.run(
         first.isReadOnly
@@ -212,7 +222,7 @@ extension CopyLink {
       return false
     }
     guard connection.stream == stream else { return true }
-    connection.unopened.removeAll(where: ids.contains)
+    connection.unopened = connection.unopened.filter { !ids.contains(members[$0]?.openID ?? $0) }
     // The updates of an embedded swarm cannot get lost.
     guard !settings.isInProcess else { return true }
     connection.openingTimeout?.end()
@@ -234,7 +244,9 @@ extension CopyLink {
     let id = member.state.id
     defer { schedule(id) }
     do throws(SwarmError) {
-      let receipt = try await host.run(.edit(id, edits, by: member.agent, via: member.via))
+      let copy = member.openID
+      if member.storage != nil { try await save(id) }
+      let receipt = try await host.run(.edit(copy, edits, by: member.agent, via: member.via))
       member.cell.withState { $0.take(receipt) }
     } catch {
       switch member.cell.change({ $0.fail(with: error) }) {

@@ -22,10 +22,16 @@ package actor CopyLink {
     /// Whether a timer will give the copy its next turn.
     var isPaused = false
     var reports = CopyReports()
+    /// The ID under which the link has the copy open.
+    var openID: ReplicaID
+    var storage: CopyStorage?
+    /// Closes the store of a stopped copy, and tells the swarm.
+    var ending: Task<Void, Never>?
 
-    init(_ state: CopyState, agent: AgentID, via: AgentID?, isReadOnly: Bool) {
+    init(_ cell: CopyCell, agent: AgentID, via: AgentID?, isReadOnly: Bool) {
       self.isReadOnly = isReadOnly
-      cell = CopyCell(state)
+      self.cell = cell
+      openID = cell.withState { $0.openID }
       self.agent = agent
       self.via = via
     }
@@ -41,6 +47,8 @@ package actor CopyLink {
   var members: [ReplicaID: Member] = [:]
   /// The copies that are neither closed nor failed.
   var active: Set<ReplicaID> = []
+  /// The active copies, by the IDs under which they are open.
+  var owners: [ReplicaID: ReplicaID] = [:]
   var connection = CopyConnection()
 
   package init(host: any CopyHost) {
@@ -52,10 +60,7 @@ package actor CopyLink {
     async throws(SwarmError) -> ReplicaID
   {
     let id = ReplicaID(settings.newID())
-    let member = Member(CopyState(id: id, key: key, type: type), agent: agent, via: via, isReadOnly: isReadOnly)
-    members[id] = member
-    active.insert(id)
-    connect(id)
+    let member = add(CopyState(id: id, key: key, type: type), agent: agent, via: via, isReadOnly: isReadOnly)
     do throws(SwarmError) { try await wait(for: 0, of: member) } catch {
       stop(id, .failed(error))
       members[id] = nil
@@ -64,9 +69,31 @@ package actor CopyLink {
     return id
   }
 
-  func value(of id: ReplicaID) throws(SwarmError) -> StateValue? { try member(id).cell.withState { $0.shown() } }
+  /// Adds a copy, and starts to connect it.
+  func add(_ state: CopyState, agent: AgentID, via: AgentID?, isReadOnly: Bool) -> Member {
+    let member = Member(CopyCell(state, monotonic: settings.monotonic), agent: agent, via: via, isReadOnly: isReadOnly)
+    members[state.id] = member
+    owners[member.openID] = state.id
+    active.insert(state.id)
+    connect(state.id)
+    return member
+  }
 
-  func cell(of id: ReplicaID) throws(SwarmError) -> CopyCell { try member(id).cell }
+  func value(of id: ReplicaID) throws(SwarmError) -> StateValue? {
+    guard let member = members[id] else { throw .closed }
+    // A program of 0.6.0 that only reads relies on this error to notice that its copy has stopped.
+    if let error = member.phase.failure, member.state.value.pending.isEmpty, member.storage == nil,
+      !settings.hasTokenFunction
+    {
+      throw error
+    }
+    return member.cell.withState { $0.shown() }
+  }
+
+  func cell(of id: ReplicaID) throws(SwarmError) -> CopyCell {
+    guard let cell = members[id]?.cell else { throw .closed }
+    return cell
+  }
 
   /// For simulations, which compare it with the journal.
   package func state(of id: ReplicaID) -> CopyState? { members[id]?.state }
@@ -97,6 +124,7 @@ package actor CopyLink {
     member.cell.rejections.withLock { $0.beginFlush(by: caller) }
     defer { member.cell.rejections.withLock { $0.endFlush(by: caller) } }
     try await synchronize(member)
+    if member.storage != nil { try await save(id) }
     if let rejection = member.cell.rejections.withLock({ $0.takeForFlush(by: caller) }) { throw rejection }
   }
 
@@ -104,11 +132,11 @@ package actor CopyLink {
   ///
   /// - Parameter isBehind: whether the reader has missed changes, so that the first one must replace the whole value.
   func subscribe(_ mailbox: Mailbox<CopyChange>, to id: ReplicaID, isBehind: Bool) {
-    guard let member = members[id], active.contains(id), let cursor = member.state.cursor else {
+    guard let member = members[id], active.contains(id) else {
       if case .failed(let error)? = members[id]?.phase { mailbox.end(error) } else { mailbox.end(nil) }
       return
     }
-    if isBehind {
+    if isBehind, let cursor = member.state.cursor {
       _ = mailbox.put(
         CopyChange(patch: DocumentPatch.steps(from: .none, to: member.state.value.confirmed), cursor: cursor))
     }
@@ -150,13 +178,21 @@ package actor CopyLink {
     let failure: SwarmError? = if case .failed(let error) = end { error } else { nil }
     member.endWaits(with: failure ?? .closed)
     member.reports.end(failure)
-    return Task { [host, agent = member.agent, via = member.via, isReadOnly = member.isReadOnly] in
-      if !isReadOnly {
+    owners[member.openID] = nil
+    let suspended = member.storage == nil ? nil : member.openID
+    member.ending = Task { [host, agent = member.agent, via = member.via, isReadOnly = member.isReadOnly] in
+      if let suspended {
+        await closeStore(of: id)
+        if let stream = connection.stream {
+          try? await host.run(.closeCopies([suspended], suspendingOn: stream, by: agent, via: via))
+        }
+      } else if !isReadOnly {
         try? await host.run(.closeCopies([id], by: agent, via: via))
       } else if let stream = connection.stream {
         try? await host.run(.unwatchCopies([id], on: stream))
       }
       if active.isEmpty { disconnect() }
     }
+    return member.ending
   }
 }

@@ -35,9 +35,11 @@ package struct CopyState: Sendable {
   /// Whether the copy is open on the current stream.
   package private(set) var isOpen = false
   private var wantsWholeValue = false
+  /// Nil without a store.
+  var stored: StoredEdits?
 
   /// The last edit that has been in a request.
-  private var sent: UInt64 = 0
+  private(set) var sent: UInt64 = 0
   /// The request that waits for its response.
   private var request: CopyEdits?
   /// The edit that must be decided before the next request.
@@ -62,10 +64,42 @@ package struct CopyState: Sendable {
   /// The value that the program sees. It is nil for an absent key, unless the copy is a document.
   package mutating func shown() -> StateValue? { value.shown() ?? (value.type == nil ? .some([:]) : .none) }
 
+  /// The ID under which the copy is open. A stored copy first sends the edits of its earlier openings.
+  var openID: ReplicaID { stored?.openings.first?.id ?? id }
+  private var lastEditOfOpenID: UInt64 { stored?.openings.first?.lastEdit ?? value.lastNumber }
+
+  var status: CopyStatus {
+    CopyStatus(
+      isConnected: isOpen, pendingEdits: value.pending.count,
+      unsavedEdits: stored.map { min(value.pending.count, Int(value.lastNumber - $0.lastSaved)) } ?? 0,
+      error: stored?.failure)
+  }
+
+  /// Sets the monotonic time of the following edits and updates, in milliseconds.
+  mutating func advance(to time: Int64) {
+    value.now = time
+    value.appendEnds.expire(at: time)
+  }
+
+  mutating func restore(_ value: CopyValue, at cursor: Cursor?, sent: UInt64, _ stored: StoredEdits) {
+    self.value = value
+    self.cursor = cursor
+    self.sent = sent
+    self.stored = stored
+  }
+
+  /// Prepares a copy with an empty store to take edits before it has connected.
+  mutating func beginStore(with initial: StateValue?) {
+    stored = StoredEdits()
+    value.confirmed = initial
+    value.policy = CopyPolicy(valueBytes: SwarmLimits.maximumValueBytes, acceptsEditRules: true)
+    value.show(initial)
+  }
+
   /// Records an edit of a counter, set, map or register.
   package mutating func edit(_ operations: [StateOperation], at time: Int64) throws(SwarmError) {
     try checkRoom()
-    if let cursor { try value.add(operations, base: cursor, at: time) }
+    try value.add(operations, base: cursor ?? Cursor(epoch: Epoch(0), revision: 0), at: time)
   }
 
   /// Records an edit of a document.
@@ -78,7 +112,16 @@ package struct CopyState: Sendable {
     try value.addPatch(to: new, exact: exact, rules: rules)
   }
 
+  mutating func append(_ text: UTF8String, to path: DocumentPath, rules: EditRules, startsRun: Bool) throws(SwarmError)
+  {
+    try checkRoom()
+    try value.append(text, to: path, rules: rules, startsRun: startsRun)
+  }
+
   private func checkRoom() throws(SwarmError) {
+    guard stored?.refused.count ?? 0 < Self.editLimit else {
+      throw .invalid(field: "/value", "the store has \(Self.editLimit) refused edits; call discardRefused(_:) first")
+    }
     guard value.pending.count < Self.editLimit else {
       throw .invalid(field: "/value", "\(Self.editLimit) edits are waiting for the swarm; call flush() first")
     }
@@ -89,7 +132,8 @@ package struct CopyState: Sendable {
   package var opening: CopyOpening {
     let isInDoubt = value.pending.first.map { $0.number <= sent } ?? false
     return CopyOpening(
-      copy: id, key: key, cursor: cursor, wantsWholeValue: wantsWholeValue, sent: isInDoubt ? sent : nil)
+      copy: openID, key: key, cursor: cursor, wantsWholeValue: wantsWholeValue,
+      sent: isInDoubt ? min(sent, lastEditOfOpenID) : nil)
   }
 
   package mutating func disconnect() {
@@ -98,6 +142,11 @@ package struct CopyState: Sendable {
     awaited = 0
     syncs = []
     for index in flushes.indices { flushes[index].stage = .waitingForEdits }
+  }
+
+  /// The update as it concerns this copy's pending edits.
+  func limiting(_ update: CopyUpdate) -> CopyUpdate {
+    stored?.limiting(update, oldestPending: value.pending.first?.number ?? .max) ?? update
   }
 
   /// Takes an update, and returns the pending edits that it rejects.
@@ -110,11 +159,21 @@ package struct CopyState: Sendable {
       value.policy = policy
       for edit in value.pending { value.policy.addTexts(of: edit.rules) }
     }
-    let rejected: [CopyValue.Edit]
-    do {
-      rejected = try value.confirm(
-        update.patch, isReset: update.isReset, decided: update.decided ?? 0,
-        rejecting: update.rejection.map { $0.first..<max($0.first, $0.last + 1) })
+    let update = limiting(update)
+    let decided = update.decided ?? 0
+    let earlier = openID == id ? [] : value.pending.prefix { $0.number <= decided }.flatMap(\.operations)
+    let numbers = update.rejection.map { $0.first..<max($0.first, $0.last + 1) }
+    var rejected: [CopyValue.Edit] = []
+    do throws(DocumentPatch.Mismatch) {
+      if !update.parts.isEmpty {
+        var next = value
+        for part in update.parts {
+          rejected += try next.confirm(part.patch, isReset: false, decided: part.decided ?? 0, rejecting: numbers)
+        }
+        value = next
+      }
+      rejected += try value.confirm(
+        update.parts.isEmpty ? update.patch : [], isReset: update.isReset, decided: decided, rejecting: numbers)
     } catch {
       wantsWholeValue = true
       throw .misfit
@@ -122,7 +181,19 @@ package struct CopyState: Sendable {
     cursor = update.cursor
     isOpen = true
     wantsWholeValue = false
+    stored?.heard = update.cursor.revision
+    value.order(editsAfter: lastEditOfOpenID, behind: earlier, at: update.cursor)
+    noteOutcomes(rejecting: rejected, for: update.rejection?.refusal)
     return rejected
+  }
+
+  private mutating func noteOutcomes(rejecting edits: [CopyValue.Edit], for refusal: Refusal?) {
+    if case .document(.conflict)? = refusal, let last = edits.last { value.noteConflict(ofEdit: last.number) }
+    if stored != nil, let refusal, let refused = RefusedEdit(edits, reason: refusal) { stored?.refused.append(refused) }
+    guard openID != id, value.hasDecided(lastEditOfOpenID) else { return }
+    stored?.openings.removeFirst()
+    stored?.heard = 0
+    disconnect()
   }
 
   package mutating func takeSync(_ request: CommandID) {
@@ -158,9 +229,8 @@ package struct CopyState: Sendable {
     if !due.isEmpty {
       request = CopyEdits()
     } else if let first = value.pending.first {
-      let edits = value.edits(
-        atMost: first.number <= singleUpTo ? 1 : CopyEdits.limit, bytes: Self.requestBytes, fromAbsent: omitsBase,
-        at: time)
+      let count = first.number <= singleUpTo ? 1 : min(CopyEdits.limit, Int(lastEditOfOpenID + 1 - first.number))
+      let edits = value.edits(atMost: count, bytes: Self.requestBytes, fromAbsent: omitsBase, at: time)
       request = CopyEdits(base: omitsBase || value.type != nil ? nil : cursor, edits: edits)
       sent = max(sent, edits.last?.number ?? 0)
       lastRequestTime = time
@@ -200,7 +270,9 @@ package struct CopyState: Sendable {
       guard let last = failed.edits.last else { return .stop }
       singleUpTo = max(singleUpTo, last.number)
       guard failed.edits.count == 1, let edit = value.reject(last.number) else { return .resend }
-      return .rejected(edit, .copy(.invalidEdit(key, problem)))
+      let refusal = Refusal.copy(.invalidEdit(key, problem))
+      noteOutcomes(rejecting: [edit], for: refusal)
+      return .rejected(edit, refusal)
     default: return error.isTransient ? .retryLater : .stop
     }
   }

@@ -28,15 +28,29 @@ extension CopyValue {
     keptPaths = HeldPaths()
     for index in pending.indices where !pending[index].followsRejected {
       if keptPaths.overlaps(pending[index].paths) { pending[index].preview = nil }
-      for position in foreign.indices {
-        if pending[index].rules.isIndivisible(foreign[position].path) { pending[index].preview = nil }
-        guard let collision = pending[index].preview?.move(past: &foreign[position]) else { continue }
-        pending[index].isContested = collision.isWithRemoval && policy.isTyped(collision.path)
-        pending[index].preview = nil
-      }
+      pending[index].movePreview(past: &foreign, policy)
       if pending[index].preview == nil { keptPaths.insert(pending[index].paths) }
     }
     return foreign
+  }
+
+  /// Keeps a run contested after its shared removal is accepted, until the run adds text.
+  mutating func passOnContest(of accepted: Edit) {
+    guard let steps = accepted.preview, steps.count == 1, steps[0].isContested, steps[0].new == "" else { return }
+    if pending.isEmpty { runEnd?.isContested = true }
+    if pending.first?.preview?.first?.continuesRun == true {
+      pending[pending.startIndex].preview?[0].isContested = true
+    }
+  }
+}
+
+extension CopyValue.Edit {
+  /// Moves the preview and the foreign steps past each other. After a collision, the edit has no preview.
+  mutating func movePreview(past foreign: inout [DocumentChange], _ policy: CopyPolicy) {
+    if !rules.isEmpty, foreign.contains(where: { rules.isIndivisible($0.path) }) { preview = nil }
+    guard let collision = preview?.move(past: &foreign) else { return }
+    isContested = collision.isWithRemoval && policy.isTyped(collision.path)
+    preview = nil
   }
 }
 
@@ -61,10 +75,6 @@ extension DocumentChange {
     }
     return own[0]
   }
-
-  func following(from old: StateValue?, to new: StateValue?, _ policy: CopyPolicy) -> DocumentChange? {
-    following(DocumentPatch.textSteps(from: old, to: new, isTyped: policy.isTyped))
-  }
 }
 
 extension [DocumentChange] {
@@ -76,11 +86,17 @@ extension [DocumentChange] {
     }
     return runs
   }
+
+  /// The value after the steps of a copy's own edits, which together may exceed one work budget. Nil if they do not fit.
+  func replayed(on value: StateValue?) -> StateValue? {
+    let runs = combiningRuns
+    return (try? runs.applied(to: value)) ?? (try? runs.reduce(value) { try [$1].applied(to: $0) })
+  }
 }
 
 extension StateValue {
   /// Replaces the part at a path with the source's. If a parent is not an object in both, it replaces that parent.
-  fileprivate static func graft(_ source: StateValue?, onto value: inout StateValue?, at path: ArraySlice<UTF8String>) {
+  static func graft(_ source: StateValue?, onto value: inout StateValue?, at path: ArraySlice<UTF8String>) {
     guard let name = path.first, let fields = source?.objectValue, var object = value?.objectValue else {
       value = source
       return

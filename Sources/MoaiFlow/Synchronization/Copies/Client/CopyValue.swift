@@ -4,12 +4,14 @@ import MoaiCRDT
 package struct CopyValue: Sendable {
   package struct Edit: Sendable {
     enum Content: Sendable {
-      case operations([StateOperation], base: Cursor, time: Int64)
+      case operations([StateOperation], base: Cursor)
       case patch([DocumentChange], holding: [DocumentPath])
     }
 
     package let number: UInt64
-    let content: Content
+    /// In monotonic milliseconds.
+    let time: Int64
+    var content: Content
     /// The value that a patch began with. Nil if that is the previous edit's result, which saves keeping every version.
     var start: Boxed<StateValue?>?
     var followsRejected = false
@@ -21,14 +23,14 @@ package struct CopyValue: Sendable {
     var continuesRun = false
     var rules = EditRules()
 
-    var operations: [StateOperation] { if case .operations(let operations, _, _) = content { operations } else { [] } }
+    var operations: [StateOperation] { if case .operations(let operations, _) = content { operations } else { [] } }
     var steps: [DocumentChange] { if case .patch(let steps, _) = content { steps } else { [] } }
     var paths: [DocumentPath] { if case .patch(_, let paths) = content { paths } else { [] } }
   }
 
   /// Nil for a document.
   package let type: CRDTType?
-  package private(set) var confirmed: StateValue?
+  package internal(set) var confirmed: StateValue?
   /// Oldest first.
   var pending: ArraySlice<Edit> = []
   /// The paths that pending edits without a preview hold, unless those edits follow a rejected one.
@@ -36,7 +38,13 @@ package struct CopyValue: Sendable {
   var policy = CopyPolicy()
   /// Where the copy's last edit has left off in a text, as an empty text step.
   var runEnd: DocumentChange?
-  private(set) var lastNumber: UInt64 = 0
+  var appendEnds = AppendEnds()
+  private var latestRun: LatestRun?
+  var lastNumber: UInt64 = 0
+  /// The monotonic time of the current edit or update, in milliseconds.
+  var now: Int64 = 0
+  /// Increases when a pending edit changes in a way that a store must record.
+  var amendments = 0
   /// Increases whenever the shown document may have changed in another way than by text steps.
   private(set) var layout = 0
   private var shownValue: StateValue?
@@ -46,7 +54,7 @@ package struct CopyValue: Sendable {
   /// The shown value has at most this size, so that only an edit near the limit must measure it.
   private var sizeBound = 0
   /// The result of the newest patch.
-  private var lastResult: StateValue?
+  var lastResult: StateValue?
 
   init(type: CRDTType?) { self.type = type }
 
@@ -61,13 +69,29 @@ package struct CopyValue: Sendable {
     let old = shownValue
     if type == nil {
       shownValue = valueWithPreviews(keeping: old)
-      if let runEnd, !isRunEndCurrent { self.runEnd = runEnd.following(from: old, to: shownValue, policy) }
+      if !isRunEndCurrent, tracksPlaces {
+        movePlaces(past: DocumentPatch.textSteps(from: old, to: shownValue, isTyped: policy.isTyped))
+      }
     } else {
       // If the edits overflow a counter now, the swarm will reject them.
       shownValue = StateValue.applying(pending.flatMap(\.operations), to: confirmed) ?? confirmed
     }
     isRunEndCurrent = true
     return shownValue
+  }
+
+  /// Sets the shown value of a copy that does not start empty.
+  mutating func show(_ value: StateValue?) {
+    shownValue = value
+    isShownCurrent = type == nil
+    sizeBound = .max / 4
+  }
+
+  private var tracksPlaces: Bool { runEnd != nil || !appendEnds.isEmpty }
+
+  private mutating func movePlaces(past steps: [DocumentChange]) {
+    runEnd = runEnd?.following(steps)
+    appendEnds.follow(steps, isOwn: false)
   }
 
   // MARK: Edits
@@ -83,12 +107,16 @@ package struct CopyValue: Sendable {
     try value.checkAsDocument(field: "/value")
     try checkSize(of: value, adding: .max / 2)
     lastNumber += 1
-    pending.append(Edit(number: lastNumber, content: .operations(operations, base: base, time: time)))
+    pending.append(Edit(number: lastNumber, time: time, content: .operations(operations, base: base)))
     shownValue = value
   }
 
-  /// - Parameter exact: the edit's only step, if an editor knows it.
-  mutating func addPatch(to new: StateValue, exact: DocumentChange?, rules: EditRules) throws(SwarmError) {
+  /// - Parameters:
+  ///   - exact: the edit's only step, if an editor knows it.
+  ///   - continues: whether an append continues its run. Any other edit does so if it touches the run end.
+  mutating func addPatch(to new: StateValue, exact: DocumentChange?, continues: Bool? = nil, rules: EditRules)
+    throws(SwarmError)
+  {
     let old = shown()
     guard new != old ?? [:] else { return }
     if policy.acceptsEditRules { policy.addTexts(of: rules) }
@@ -97,20 +125,53 @@ package struct CopyValue: Sendable {
       try step.new?.checkAsDocument(field: "/value", below: min(step.path.segments.count, ValueLimits.default.depth))
     }
     try checkSize(of: new, adding: steps.sizeBound)
-    let continuesRun = steps.count == 1 && runEnd.map(steps[0].touches) == true
-    if continuesRun, policy.isTyped(steps[0].path) { steps[0].continuesRun = true }
-    runEnd = steps.count == 1 ? steps[0].end : nil
+    if let exact, addToRefusedRun(exact, rules: rules) { return }
+    let isAtRunEnd = steps.count == 1 && runEnd.map(steps[0].touches) == true
+    let continuesRun = continues ?? isAtRunEnd
+    let isTyping = steps.count == 1 && steps[0].offset != nil && policy.isTyped(steps[0].path)
+    if isTyping { steps[0].continuesRun = continuesRun }
+    var preview = steps
     lastNumber += 1
+    if isTyping, isAtRunEnd, continuesRun, latestRun != nil, latestRun?.refusedAt == nil {
+      preview[0].isContested = runEnd?.isContested == true
+      latestRun?.extend(by: steps[0])
+    } else {
+      latestRun = isTyping ? LatestRun(steps[0], ofEdit: lastNumber) : nil
+    }
+    runEnd = steps.count == 1 ? steps[0].end : nil
+    appendEnds.follow(steps, isOwn: true)
     if steps.contains(where: { $0.offset == nil }) { layout += 1 }
     let paths = Array(Set(steps.map { rules.enclosingPart(of: $0.path.beforeFirstList(in: old)) }))
     let start: Boxed<StateValue?>? = !pending.isEmpty && old == lastResult ? nil : .value(old)
     pending.append(
       Edit(
-        number: lastNumber, content: .patch(steps, holding: paths), start: start,
-        preview: keptPaths.overlaps(paths) ? nil : steps, continuesRun: continuesRun, rules: rules))
+        number: lastNumber, time: now, content: .patch(steps, holding: paths), start: start,
+        preview: keptPaths.overlaps(paths) ? nil : preview, continuesRun: continuesRun, rules: rules))
     if keptPaths.overlaps(paths) { keptPaths.insert(paths) }
     shownValue = new
     lastResult = new
+  }
+
+  /// Records an insertion as the rest of a refused run, if it belongs to one. The copy does not show it.
+  private mutating func addToRefusedRun(_ insertion: DocumentChange, rules: EditRules) -> Bool {
+    guard let run = latestRun, run.isRefused(at: now),
+      let step = run.continuation(with: insertion, in: shownValue, after: lastResult),
+      let result = try? [step].applied(to: lastResult)
+    else { return false }
+    lastNumber += 1
+    pending.append(
+      Edit(
+        number: lastNumber, time: now, content: .patch([step], holding: [step.path.beforeFirstList(in: result)]),
+        start: pending.isEmpty ? .value(lastResult) : nil, followsRejected: true, continuesRun: true, rules: rules))
+    lastResult = result
+    latestRun?.extend(by: step)
+    latestRun?.refusedAt = now
+    return true
+  }
+
+  /// Notes that a conflict has rejected an edit.
+  mutating func noteConflict(ofEdit number: UInt64) {
+    if let run = latestRun, number >= run.firstEdit { latestRun?.refusedAt = now }
   }
 
   /// Refuses an edit that makes the value larger than the swarm allows.
@@ -124,42 +185,6 @@ package struct CopyValue: Sendable {
     sizeBound = size
   }
 
-  /// The oldest pending edits, as a request has them.
-  ///
-  /// - Parameter fromAbsent: whether the first patch starts at an absent value instead of the confirmed one.
-  func edits(atMost count: Int, bytes limit: Int, fromAbsent: Bool, at time: Int64) -> [CopyEdit] {
-    var edits: [CopyEdit] = []
-    var bytes = 0
-    var value = fromAbsent ? .none : confirmed
-    let sendsPreviews = !fromAbsent && pending.first.flatMap(typedPreview) != nil
-    for edit in pending.prefix(count) {
-      let rules = policy.acceptsEditRules ? edit.rules : EditRules()
-      let content: CopyEdit.Content
-      switch edit.content {
-      case _ where sendsPreviews:
-        guard let steps = typedPreview(of: edit) else { return edits }
-        content = .patch(.init(steps: steps, rules: rules))
-      case .operations(let operations, let base, let made):
-        content = .operations(operations, base: base, ageMilliseconds: max(0, time - made))
-      case .patch(let steps, _):
-        let start = edit.start.map(\.value) ?? value
-        let from = edit.start == nil ? [] : DocumentPatch.textSteps(from: value, to: start) { _ in false }
-        content = .patch(.init(from: from, steps: steps, followsRejected: edit.followsRejected, rules: rules))
-        value = try? steps.applied(to: start)
-      }
-      let next = CopyEdit(number: edit.number, content: content)
-      bytes += next.json.encodedSize
-      guard edits.isEmpty || bytes <= limit else { break }
-      edits.append(next)
-    }
-    return edits
-  }
-
-  /// The preview of an edit that is one text step in a typed text.
-  private func typedPreview(of edit: Edit) -> [DocumentChange]? {
-    edit.preview.flatMap { $0.count == 1 && $0[0].offset != nil && policy.isTyped($0[0].path) ? $0 : nil }
-  }
-
   // MARK: Updates
 
   /// Takes an update's patch and outcomes, and returns the edits that it rejects.
@@ -169,11 +194,13 @@ package struct CopyValue: Sendable {
     throws(DocumentPatch.Mismatch) -> [Edit]
   {
     // The kept paths and the run end refer to the value that the copy shows before this update.
-    if runEnd != nil || !pending.isEmpty, type == nil { _ = shown() }
+    if tracksPlaces || !pending.isEmpty, type == nil { _ = shown() }
     let old = confirmed
     confirmed = try patch.applied(to: isReset ? .none : old)
     sizeBound = min(sizeBound + patch.sizeBound, .max / 4)
-    let decided = takeEdits(upTo: last)
+    // Taking them in two parts gives the first rejected edit its start.
+    var decided = takeEdits(upTo: min(last, max(1, numbers?.lowerBound ?? .max) - 1))
+    decided += takeEdits(upTo: last)
     guard isReset || !patch.isEmpty || !decided.isEmpty else { return [] }
     let rejected = decided.filter { numbers?.contains($0.number) == true }
     guard type == nil else {
@@ -182,11 +209,16 @@ package struct CopyValue: Sendable {
     }
     let undone = decided.filter { !$0.followsRejected && ($0.isContested || numbers?.contains($0.number) == true) }
     markFollowers(of: undone.flatMap(\.paths))
+    if rejected.isEmpty, let last = decided.last { passOnContest(of: last) }
+    if let contested = undone.last(where: \.isContested), pending.last?.followsRejected == true {
+      noteConflict(ofEdit: contested.number)
+    }
     var foreign = patch
-    if isReset || !decided.isEmpty {
+    // The swarm replaces a short string as a whole if only the copy's own edits have made it a typed text.
+    if isReset || !decided.isEmpty || patch.contains(where: { $0.offset == nil && policy.isTyped($0.path) }) {
       let accepted = decided.filter { numbers?.contains($0.number) != true }.flatMap { $0.preview ?? [] }
-      let expected = (try? accepted.combiningRuns.applied(to: old)) ?? old
-      let isNeeded = !pending.isEmpty || runEnd != nil
+      let expected = accepted.replayed(on: old) ?? old
+      let isNeeded = !pending.isEmpty || tracksPlaces
       foreign = isNeeded ? DocumentPatch.textSteps(from: expected, to: confirmed, isTyped: policy.isTyped) : []
     }
     let hadKeptPaths = !keptPaths.isEmpty
@@ -197,7 +229,7 @@ package struct CopyValue: Sendable {
     }
     let onlyTextsChanged = (patch + decided.flatMap(\.steps)).allSatisfy { $0.offset != nil }
     if isReset || !isRunEndCurrent || !onlyTextsChanged { layout += 1 }
-    if isRunEndCurrent { runEnd = runEnd?.following(moved) }
+    if isRunEndCurrent { movePlaces(past: moved) }
     // Usually the moved steps lead to the new shown value, so a backlog of edits is not applied again.
     if isRunEndCurrent, !pending.isEmpty, let value = try? moved.applied(to: shownValue) {
       shownValue = value
@@ -212,12 +244,12 @@ package struct CopyValue: Sendable {
     try? confirm([], isReset: false, decided: number, rejecting: number..<number + 1).first
   }
 
-  private mutating func takeEdits(upTo last: UInt64) -> [Edit] {
+  mutating func takeEdits(upTo last: UInt64) -> [Edit] {
     let decided = Array(pending.prefix { $0.number <= last })
     pending.removeFirst(decided.count)
     if pending.first?.start == nil, !pending.isEmpty, let origin = decided.lastIndex(where: { $0.start != nil }) {
-      let steps = decided[origin...].flatMap(\.steps).combiningRuns
-      pending[pending.startIndex].start = .value(try? steps.applied(to: decided[origin].start?.value))
+      let steps = decided[origin...].flatMap(\.steps)
+      pending[pending.startIndex].start = .value(steps.replayed(on: decided[origin].start?.value))
     }
     // A slice would keep the decided edits in memory.
     if pending.startIndex > pending.count { pending = Array(pending)[...] }
@@ -233,6 +265,7 @@ package struct CopyValue: Sendable {
       pending[index].followsRejected = true
       pending[index].preview = nil
       undone.insert(pending[index].paths)
+      amendments += 1
     }
   }
 }

@@ -8,14 +8,16 @@ public import MoaiCRDT
 ///     try await plan.close()
 ///
 /// Reads and edits need no connection. In the background, the copy sends its edits, follows other agents' changes and
-/// takes part in full syncs. Each edit counts exactly once. Unsent edits are held only in memory, so call ``close()``
-/// before you exit. To keep the edits of a counter, set, map or register across restarts, use a ``Replica``.
+/// takes part in full syncs. Each edit counts exactly once. Without a store, unsent edits are only in memory, so call
+/// ``close()`` before you exit. ``StateSynchronizer/copy(of:store:)`` keeps them across restarts.
 public final class SynchronizedCopy<Value: SynchronizedValue>: Sendable {
   /// The ID under which full syncs and the log list this copy.
   public let id: ReplicaID
   package let link: CopyLink
+  let cell: CopyCell
 
-  fileprivate init(_ id: ReplicaID, _ link: CopyLink) {
+  fileprivate init(_ id: ReplicaID, _ link: CopyLink, _ cell: CopyCell) {
+    self.cell = cell
     self.id = id
     self.link = link
   }
@@ -27,7 +29,8 @@ public final class SynchronizedCopy<Value: SynchronizedValue>: Sendable {
   /// The swarm's last known value, with this copy's unsent edits. An absent key is zero, empty or null. An absent
   /// document is an empty object.
   ///
-  /// - Throws: the error that stopped the copy, for example because its swarm was deleted.
+  /// - Throws: the error that stopped the copy, for example because its swarm was deleted. A copy with unsent edits, a
+  ///   store or a token function keeps its value instead, and has the error in its ``status``.
   public var value: Value {
     get async throws(SwarmError) { Value(stored: try await link.value(of: id)) }
   }
@@ -64,6 +67,8 @@ public final class SynchronizedCopy<Value: SynchronizedValue>: Sendable {
   public func flush() async throws { try await link.flush(id) }
 
   /// Flushes the copy and stops it. It sends the waiting edits even if the calling task is cancelled.
+  ///
+  /// A copy with a store does not wait for a connection. It sends the remaining edits after its next opening.
   ///
   /// - Throws: as ``flush()`` does, or ``SwarmError/unsentEdits(_:)`` if the swarm decides no edit for a minute. The
   ///   copy stops in any case, and ``unsentEdits`` then has what it could not send.
@@ -133,14 +138,21 @@ extension StateSynchronizer {
     try await openCopy(of: key, type: Value.crdtType)
   }
 
-  private func openCopy<Value>(of key: String, type: CRDTType?, isReadOnly: Bool = false) async throws(SwarmError)
+  func openCopy<Value>(
+    of key: String, type: CRDTType?, isReadOnly: Bool = false, store: (any ReplicaStore)? = nil,
+    initial: StateValue? = .none
+  ) async throws(SwarmError)
     -> SynchronizedCopy<Value>
   {
     guard let host = connection as? any CopyHost else {
       throw .invalid(field: "", "a copy needs a member of a Swarm or a HubSwarm")
     }
     let link = host.sharedCopyLink
-    return SynchronizedCopy(
-      try await link.open(try StateKey(checking: key), type: type, for: agent, via: via, isReadOnly: isReadOnly), link)
+    let name = try StateKey(checking: key)
+    let id =
+      if let store { try await link.open(name, type: type, for: agent, via: via, in: store, initial: initial) } else {
+        try await link.open(name, type: type, for: agent, via: via, isReadOnly: isReadOnly)
+      }
+    return SynchronizedCopy(id, link, try await link.cell(of: id))
   }
 }

@@ -6,6 +6,8 @@ package enum CopyCommand: Sendable, Hashable {
   case open([CopyOpening], stream: CopyStreamID, isInProcess: Bool)
   /// In the journal's name, it forgets the copies instead, whether they are open or closed.
   case close([ReplicaID])
+  /// Takes copies off a stream, and lets them expire at once. They can be opened again.
+  case suspend([ReplicaID], stream: CopyStreamID)
   /// Marks copies as present or absent. With a stream, it skips those that have moved to another.
   case mark([ReplicaID], isPresent: Bool, stream: CopyStreamID?)
   /// Uses up the number of an edit that could not be planned. The entry's ``CopyEditStamp`` names the edit.
@@ -47,6 +49,7 @@ extension CopyCommand {
     switch self {
     case .open: "open"
     case .close: "close"
+    case .suspend: "suspend"
     case .mark(_, let isPresent, _): isPresent ? "present" : "absent"
     case .reject: "reject"
     }
@@ -55,7 +58,7 @@ extension CopyCommand {
   private var copies: [ReplicaID] {
     switch self {
     case .open(let openings, _, _): openings.map(\.copy)
-    case .close(let copies), .mark(let copies, _, _): copies
+    case .close(let copies), .suspend(let copies, _), .mark(let copies, _, _): copies
     case .reject: []
     }
   }
@@ -67,7 +70,7 @@ extension CopyCommand {
     let subject = copies.count == 1 ? "a copy" : "\(copies.count) copies"
     switch self {
     case .open(let openings, _, _) where openings.count == 1: return "open a copy of \(openings[0].key)"
-    case .open, .close: return "\(verb) \(subject)"
+    case .open, .close, .suspend: return "\(verb) \(subject)"
     case .mark: return "mark \(subject) as \(verb)"
     case .reject: return "edit a copy"
     }
@@ -95,6 +98,7 @@ extension CopyCommand {
     case .reject(let refusal):
       writer.byte(4)
       refusal.encode(into: &writer)
+    case .suspend: preconditionFailure("this command is a tagged action")
     }
   }
 

@@ -10,6 +10,7 @@ struct CopyRecord: Sendable {
 
   let owner: AgentID
   let key: StateKey
+  /// The greatest ID if the copy is suspended.
   var stream: CopyStreamID
   /// Whether the copy lives in the process of an embedded swarm, so that it ends with that process.
   var isInProcess: Bool
@@ -30,6 +31,15 @@ struct CopyRecord: Sendable {
 
   /// The last entry that the copy's client must hear of, apart from the changes of its key.
   var newsRevision: Revision { max(editRevisions?.upperBound ?? 0, losses.last?.noticedAt ?? 0) }
+
+  /// The revisions of its rejections, oldest first. If older losses were dropped, two rejections are assumed among them.
+  var rejectionRevisions: [Revision] {
+    let known = losses.filter { $0.edit.reason == .rejected }.map(\.noticedAt)
+    guard rejection != nil, losses.count == CopyTable.lossLimit, let oldest = losses.first?.noticedAt else {
+      return known
+    }
+    return [oldest - 1, oldest - 1] + known
+  }
 }
 
 /// The synchronized copies of a swarm (rule §5.9).

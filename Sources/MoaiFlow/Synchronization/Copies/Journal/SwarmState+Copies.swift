@@ -13,6 +13,17 @@ extension SwarmState {
     case .close(let closed):
       for copy in closed where copies[copy]?.owner ?? author != author { throw CopyRefusal.notYours(copy) }
       for copy in closed { copies.close(copy, at: time) }
+    case .suspend(let suspended, let stream):
+      for copy in suspended where copies[copy]?.owner ?? author != author { throw CopyRefusal.notYours(copy) }
+      for copy in suspended where copies[copy]?.stream == stream {
+        copies.update(copy) { [time] record in
+          record.stream = .max
+          record.lastSeen = time
+          // It counts as absent since before any clock's start, which is longer than any expiry.
+          record.absentSince = .min / 2
+        }
+        copies.touched.append(copy)
+      }
     case .mark(let marked, let isPresent, let stream):
       for copy in marked where stream == nil || copies[copy]?.stream == stream {
         copies.update(copy) { [time] record in
@@ -37,8 +48,9 @@ extension SwarmState {
     if copies[opening.copy] == nil {
       var record = CopyRecord(owner: owner, key: opening.key, stream: stream, isInProcess: isInProcess, lastSeen: time)
       // If this journal has the copy's position, it once knew the copy. Otherwise it was restored from before that.
-      if let sent = opening.sent, let cursor = opening.cursor, cursor.revision < revision,
-        cursor.epoch == pastEpochs.epoch(of: revision, else: epoch)
+      // A store that was backed up before its first connection has no position.
+      let current = pastEpochs.epoch(of: revision, else: epoch)
+      if let sent = opening.sent, opening.cursor?.revision ?? 0 < revision, opening.cursor?.epoch ?? current == current
       {
         record.decided = sent
         record.rejection = CopyRejection(first: 1, last: sent, refusal: .copy(.forgotten))

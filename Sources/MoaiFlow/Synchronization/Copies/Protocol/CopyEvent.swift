@@ -18,6 +18,17 @@ package enum CopyProtocolVersion: Int, Sendable {
 
 /// Brings copies of one key to a new position.
 package struct CopyUpdate: Sendable {
+  /// One of the entries or changes that an update combines.
+  struct Part: Sendable {
+    var patch: [DocumentChange]
+    /// Set if the part accepts the copy's own edits up to this number.
+    var decided: UInt64?
+
+    fileprivate static let form = JSONRecord<Part>(
+      .field("patch", \.patch, .list(DocumentChange.stepForm.form)), .optional("decided", \.decided, .number)
+    ) { Part(patch: $0, decided: $1) }
+  }
+
   package var copies: [ReplicaID]
   package var cursor: Cursor
   /// Turns the confirmed value into the value at ``cursor``.
@@ -36,6 +47,10 @@ package struct CopyUpdate: Sendable {
   package var combined: [CombinedChange] = []
   /// Set at an opening, and when the swarm's settings change.
   package var policy: CopyPolicy?
+  /// The same change as ``patch`` in exact steps, if those differ.
+  var parts: [Part] = []
+  /// At an opening, the latest revision at which the copy may have had a rejection before ``rejection``.
+  var earlierRejection: Revision?
 }
 
 /// Edits of a copy that the swarm did not apply.
@@ -85,6 +100,8 @@ extension CopyUpdate {
   .adding(\.lost) { .some("lost", $0, LostEdit.form.form) }
   .adding(\.combined) { .some("combined", $0, CombinedChange.form.form) }
   .adding(\.policy) { .optional("policy", $0, CopyPolicy.form.form) }
+  .adding(\.parts) { .some("parts", $0, Part.form.form) }
+  .adding(\.earlierRejection) { .optional("earlier_rejection", $0, .integer) }
 }
 
 extension CopyRejection {
@@ -122,8 +139,8 @@ extension WireObject {
     return openings
   }
 
-  package func streamID() throws(WireError) -> CopyStreamID {
-    try JSONForm<UInt64>.hash.read(try required("stream"), place.appending("stream"))
+  package func streamID(_ name: String = "stream") throws(WireError) -> CopyStreamID {
+    try JSONForm<UInt64>.hash.read(try required(name), place.appending(name))
   }
 
   package func requestID() throws(WireError) -> CommandID {

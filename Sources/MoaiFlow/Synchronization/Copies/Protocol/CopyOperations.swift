@@ -14,10 +14,15 @@ extension SwarmOperation where Value == Void {
     }
   }
 
-  package static func closeCopies(_ closed: [ReplicaID], by agent: AgentID, via: AgentID?) -> Self {
-    let fields = WireFields(["copies": JSONForm.list(.copyID).write(closed)])
+  /// - Parameter stream: if set, the copies on this stream are only suspended, so that a store can open them again.
+  package static func closeCopies(
+    _ closed: [ReplicaID], suspendingOn stream: CopyStreamID? = nil, by agent: AgentID, via: AgentID?
+  ) -> Self {
+    let fields = WireFields([
+      "copies": JSONForm.list(.copyID).write(closed), "suspend_on": stream.map(JSONForm<UInt64>.hash.write),
+    ])
     return copies(.post("copies", "close", by: agent, fields), marked: "closed") { swarm throws(SwarmError) in
-      try await swarm.append(.close(closed), by: agent, via: via)
+      try await swarm.append(stream.map { .suspend(closed, stream: $0) } ?? .close(closed), by: agent, via: via)
     }
   }
 

@@ -121,8 +121,11 @@ struct CopyFeeds: Sendable {
     let known = opening.cursor.flatMap { $0.epoch == core.epoch && $0.revision < core.revision ? $0.revision : nil }
     // After a restore, the copy has already heard of the losses that the backup had.
     let heard = known ?? core.pastEpochs.last?.last ?? 0
-    let update = openingUpdate(of: opening, on: record.stream, snapshot, core).with(
+    var update = openingUpdate(of: opening, on: record.stream, snapshot, core).with(
       newsOf: opening.copy, since: heard, core)
+    // A restored store can have edits from before the last rejection.
+    update.rejection = record.rejection
+    update.earlierRejection = record.rejectionRevisions.dropLast().last
     follow(opening, on: record.stream, from: known, update, snapshot)
   }
 
@@ -185,14 +188,14 @@ struct CopyFeeds: Sendable {
     }
     keys[key]?.value = new
     let isOneWrite = own.count == 1 && own[0].content != .deleted
-    let patch = isOneWrite ? entry.writes.first { $0.key == key }?.document?.patch : nil
+    let write = isOneWrite ? entry.writes.first { $0.key == key }?.document : nil
     let rules = core.settings.settings.policy(for: key)?.merge ?? MergeRules()
     let size = core.state.keys.slot(of: key).map { core.state.keys[$0].record.viewSize } ?? 0
     var deltas: [CopyProtocolVersion: KeyDelta] = [:]
     for version in Set(keys[key]?.copies.keys.compactMap { streams[$0]?.version } ?? []) {
       let form = StepForm(version: version, rules: rules)
       deltas[version] =
-        patch.flatMap { form.delta(of: $0, on: old) } ?? KeyDelta(from: old, to: new, bytes: size, form: form)
+        write.flatMap { KeyDelta($0, on: old, form: form) } ?? KeyDelta(from: old, to: new, bytes: size, form: form)
     }
     return deltas
   }
@@ -203,6 +206,7 @@ struct CopyFeeds: Sendable {
     streamOfCopy[copy] = nil
     if let key = streams[stream]?.copies.removeValue(forKey: copy) { unwatch(key, on: stream) { $0 == copy } }
     if case .copies(.close, _) = entry.action, entry.author != .journal { return }
+    if case .copies(.suspend, _) = entry.action { return }
     // The connection is dead, or a delayed request has taken the copy from it. In that case the client reconnects.
     streams[stream]?.mailbox.overflow()
   }
@@ -249,6 +253,7 @@ extension SwarmMachine {
       for opening in openings { copyFeeds.attach(opening, snapshot(of: opening.key), in: core) }
       for (request, copies) in copyRounds.waiting(for: openings.map(\.copy)) { copyFeeds.ask(copies, for: request) }
     case .close(let closed): copyRounds.stopWaiting(for: closed)
+    case .suspend: copyRounds.stopWaiting(for: core.copies.touched)
     // A copy that was only slow may have confirmed while this entry was queued. It must show that again.
     case .mark(let copies, isPresent: false, stream: nil): copyFeeds.ask(copies, for: CopyRounds.presenceCheck)
     case .mark, .reject: break

@@ -20,76 +20,82 @@ struct StepForm: Sendable {
   let version: CopyProtocolVersion
   let rules: MergeRules
 
-  func steps(from old: StateValue?, to new: StateValue?) -> [DocumentChange] {
-    switch version {
-    case .wholeLines: DocumentPatch.steps(from: old, to: new)
-    case .textSteps: DocumentPatch.textSteps(from: old, to: new, isTyped: rules.isTyped)
-    }
-  }
-
   /// Nil if the steps' paths would be too long.
-  func delta(of patch: DocumentPatch, on old: StateValue?) -> KeyDelta? {
+  func steps(of patch: DocumentPatch, on old: StateValue?) -> [DocumentChange]? {
     switch version {
-    case .wholeLines:
-      let lines = patch.inWholeLines(on: old)
-      return lines.allChanges.map { KeyDelta($0, bytes: lines.approximateSize) }
-    case .textSteps:
-      return patch.textSteps(on: old, isTyped: rules.isTyped).map { KeyDelta($0, bytes: patch.approximateSize) }
+    case .wholeLines: patch.inWholeLines(on: old).allChanges
+    case .textSteps: patch.textSteps(on: old, isTyped: rules.isTyped)
     }
   }
 }
 
 /// The patch of one change. The first stream that needs it computes it for all.
 final class KeyDelta: Sendable {
+  struct Steps: Sendable {
+    let patch: [DocumentChange]
+    /// The same change by words. Nil if that is the same as the patch.
+    let exact: [DocumentChange]?
+
+    fileprivate init(_ patch: [DocumentChange], exact: [DocumentChange]? = nil) {
+      self.patch = patch
+      self.exact = exact == patch ? nil : exact
+    }
+  }
+
   private enum State {
-    case values(old: StateValue?, new: StateValue?, StepForm)
-    case steps([DocumentChange])
+    case deferred(@Sendable () -> Steps)
+    case computed(Steps)
   }
 
   private let state: Mutex<State>
   /// The approximate size of what it retains.
   let bytes: Int
 
-  init(_ steps: [DocumentChange], bytes: Int) {
-    state = Mutex(.steps(steps))
+  private init(_ state: State, bytes: Int) {
+    self.state = Mutex(state)
     self.bytes = bytes
   }
 
-  init(from old: StateValue?, to new: StateValue?, bytes: Int, form: StepForm) {
-    state = Mutex(.values(old: old, new: new, form))
-    self.bytes = bytes
+  /// Nil if the steps' paths would be too long.
+  convenience init?(_ write: PatchWrite, on old: StateValue?, form: StepForm) {
+    guard let steps = form.steps(of: write.patch, on: old) else { return nil }
+    let lines = steps.reduce(0) { $0 + ($1.old?.text?.count ?? 0) + ($1.new?.text?.count ?? 0) }
+    let bytes = max(write.patch.approximateSize, lines)
+    let texts = Set(steps.filter { $0.offset != nil }.map(\.path))
+    guard !texts.isEmpty, steps.hasReplacedText || !write.report.duplicates.isEmpty else {
+      self.init(.computed(Steps(steps)), bytes: bytes)
+      return
+    }
+    let exact: @Sendable () -> Steps = {
+      var value = old
+      return Steps(steps, exact: write.exactSteps(advancing: &value, rules: form.rules))
+    }
+    self.init(.deferred(exact), bytes: texts.reduce(bytes) { $0 + (old?[path: $1]?.text?.count ?? 0) })
   }
 
-  func steps() async -> [DocumentChange] {
-    if case .steps(let steps) = state.withLock({ $0 }) { return steps }
+  convenience init(from old: StateValue?, to new: StateValue?, bytes: Int, form: StepForm) {
+    let compare: @Sendable () -> Steps = {
+      let patch = DocumentPatch(from: old, to: new)
+      let steps = form.steps(of: patch, on: old) ?? DocumentPatch.replace(old: old, new: new).changes
+      return Steps(steps, exact: steps.hasReplacedText ? patch.exactSteps(on: old, isTyped: form.rules.isTyped) : nil)
+    }
+    self.init(.deferred(compare), bytes: bytes)
+  }
+
+  func steps() async -> Steps {
+    if case .computed(let steps) = state.withLock({ $0 }) { return steps }
     return await MergeLane.run(bytes: bytes) {
       switch state.withLock({ $0 }) {
-      case .steps(let steps): return steps
-      case .values(let old, let new, let form):
-        let steps = form.steps(from: old, to: new)
-        state.withLock { $0 = .steps(steps) }
+      case .computed(let steps): return steps
+      case .deferred(let compute):
+        let steps = compute()
+        state.withLock { $0 = .computed(steps) }
         return steps
       }
     }
   }
 }
 
-/// The changes that a copy has missed while it was not connected.
-struct MissedChanges: Sendable {
-  let snapshot: DocumentSnapshot
-  let value: StateValue?
-  /// The copy's revision, or nil if it needs the whole value.
-  let since: Revision?
-  let form: StepForm
-
-  /// Fills in the patch. It is the whole value unless the key's own history gives the copy's value.
-  func complete(_ update: inout CopyUpdate, from versions: DocumentVersions) async {
-    if let since, since >= snapshot.unchangedSince { return }
-    guard let since, let old = try? await versions.value(at: since) else {
-      update.isReset = true
-      update.patch = DocumentPatch.steps(from: .none, to: value)
-      return
-    }
-    update.patch = await KeyDelta(from: old, to: value, bytes: snapshot.size, form: form).steps()
-  }
+extension [DocumentChange] {
+  fileprivate var hasReplacedText: Bool { contains { $0.splice?.replaces == true } }
 }

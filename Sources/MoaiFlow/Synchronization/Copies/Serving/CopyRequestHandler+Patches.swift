@@ -34,14 +34,16 @@ private struct EditRun {
   var typing: TypedRun? {
     guard steps.count == 1, let splice = steps[0].splice else { return nil }
     let isLost = firstEdit.followsRejected && splice.new.count > 0
-    let start: TypedRun.Start = !steps[0].continuesRun ? .new : isLost ? .continuedAfterConflict : .continued
+    var start: TypedRun.Start = !steps[0].continuesRun ? .new : isLost ? .continuedAfterConflict : .continued
+    if steps[0].isContested, !firstEdit.followsRejected { start = .contested }
     return TypedRun(path: steps[0].path, splice: splice, start: start)
   }
 }
 
 extension CopyRequestHandler {
   private enum Progress {
-    case applied, stopped
+    case applied(DocumentJob.CopyRun, at: Revision)
+    case stopped
     /// The run was refused, and none of its edits has an outcome.
     case split
   }
@@ -57,6 +59,8 @@ extension CopyRequestHandler {
     var applier = StepApplier(valueBytes: (value?.encodedSize ?? 0) + request.leadingBytes)
     var rest = request.edits[...]
     var longest = startsAfterRefusal ? 1 : rest.count
+    var base = request.base.map { RunBase(revision: $0.revision) }
+    let lastTyping = request.edits.last(where: changesTypedText)?.number ?? 0
     while let next = rest.first {
       let isDecided = next.number <= record.decided
       let count = isDecided ? min(rest.count, Int(record.decided - next.number + 1)) : longest
@@ -75,16 +79,25 @@ extension CopyRequestHandler {
         if request.base != nil { throw .refused(.copy(.staleBase(copy))) }
         throw .invalid(field: "/edits/\(next.number - first)", "has a step that does not fit the value")
       }
-      let base = next.number == first && run.firstEdit.from.isEmpty ? request.base?.revision : nil
-      switch isDecided ? .applied : try await merge(run, from: seen, at: base, to: written) {
-      case .stopped: return
-      case .split: longest = run.numbers.count / 2
-      case .applied:
-        value = written
-        rest = rest.dropFirst(run.numbers.count)
-        longest = min(2 * longest, CopyEdits.limit)
+      if isDecided || !run.firstEdit.from.isEmpty { base = nil }
+      switch isDecided ? nil : try await merge(run, from: seen, at: base, to: written) {
+      case .stopped?: return
+      case .split?:
+        longest = run.numbers.count / 2
+        continue
+      case .applied(let applied, let entry)? where base != nil && run.numbers.upperBound < lastTyping:
+        base = try await swarm.versionsWithoutReplay(of: swarm.snapshot(of: record.key)).base(after: applied, at: entry)
+      case .applied?, nil: base = nil
       }
+      value = written
+      rest = rest.dropFirst(run.numbers.count)
+      longest = min(2 * longest, CopyEdits.limit)
     }
+  }
+
+  private func changesTypedText(_ edit: CopyEdit) -> Bool {
+    guard case .patch(let patch) = edit.content, let step = patch.steps.first, step.offset != nil else { return false }
+    return rules.adding(patch.rules).isTyped(step.path)
   }
 
   /// Whether the previous edit was refused for another reason than a conflict. The next one probably will be too.
@@ -93,8 +106,7 @@ extension CopyRequestHandler {
     if case .document(.conflict) = rejection.refusal { return false } else { return true }
   }
 
-  /// - Parameter base: a revision at which the key had the value `seen`, if one is known.
-  private func merge(_ run: EditRun, from seen: StateValue?, at base: Revision?, to written: StateValue?)
+  private func merge(_ run: EditRun, from seen: StateValue?, at base: RunBase?, to written: StateValue?)
     async throws(SwarmError) -> Progress
   {
     var stamp = stamp(run.numbers.upperBound)
@@ -109,13 +121,14 @@ extension CopyRequestHandler {
         value: seen, isFromCopy: true, followsRejected: run.firstEdit.followsRejected, run: run.typing,
         rules: run.firstEdit.rules)
       let supersedes = try await takeOverKeptRun(before: run, &sight)
+      let edit = DocumentJob.CopyRun(stamp: stamp, sight: sight, steps: run.steps, base: base, supersedes: supersedes)
       let job = DocumentJob(
         writes: [WriteRequest(record.key, document: DocumentWrite(.value(written), merge: merge))], command: nil,
-        origin: .copyEdit(.init(stamp: stamp, sight: sight, base: base, supersedes: supersedes)))
+        origin: .copyEdit(edit))
       let request = Request(author: record.owner, via: via, body: .write([]))
       let outcome = try await swarm.perform(job, for: request, id: swarm.options.makeCommandID(), readsBack: false)
         .outcome
-      guard let refusal = outcome.result.copyEditRefusal else { return .applied }
+      guard let refusal = outcome.result.copyEditRefusal else { return .applied(edit, at: outcome.revision) }
       // Without an entry, the edit has no outcome yet.
       if outcome.revision == 0 { throw .refused(refusal) }
       return stamp.isDecided(by: outcome.result) || outcome.result.skipsCopyEdit ? .stopped : .split

@@ -44,7 +44,10 @@ package struct CopyFeed: Sendable {
     switch news {
     case .sync(let request, let copies): return .sync(request, copies)
     case .update(var update, let delta):
-      update.patch = await delta?.steps() ?? []
+      let steps = await delta?.steps()
+      update.patch = steps?.patch ?? []
+      // The author of an edit has its exact steps already.
+      if let exact = steps?.exact, update.decided == nil { update.parts = [CopyUpdate.Part(patch: exact)] }
       return .update(update)
     case .opening(var update, let missed):
       await missed.complete(&update, from: swarm.versionsWithoutReplay(of: missed.snapshot))

@@ -1,7 +1,7 @@
 /// A step of a key path through an item that another agent may remove, as in `\.messages[id: "m1"].text`.
 ///
 /// Swift cannot write through a key path with optional chaining. Through this type, a missing item's text reads as
-/// empty and ignores writes, which ``SharedDocument/append(_:to:)`` reports as an error.
+/// empty and ignores writes, which ``SharedDocument/append(_:to:startsRun:)`` reports as an error.
 @dynamicMemberLookup public struct RemovableItem<Wrapped> {
   fileprivate var wrapped: Wrapped?
 

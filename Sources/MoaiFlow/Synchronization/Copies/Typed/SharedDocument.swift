@@ -15,7 +15,7 @@ import Synchronization
 ///
 /// Reads and edits are synchronous, need no connection, and are safe on any thread. In the background, the document
 /// sends its edits and follows those of other agents. Each edit is merged exactly once, or is refused with a conflict and
-/// undone. Unsent edits are held only in memory, so close the document or its swarm before you exit.
+/// undone. Without a store, unsent edits are only in memory, so close the document or its swarm before you exit.
 public final class SharedDocument<Value: Codable & Sendable>: Observable, Sendable {
   struct Cache: Sendable {
     /// The last version that was read and fitted the type.
@@ -43,7 +43,11 @@ public final class SharedDocument<Value: Codable & Sendable>: Observable, Sendab
     self.cell = cell
     self.coder = coder
     cache = Mutex(Cache(reading: reading))
-    cell.observe { [weak self] in self?.notifyObservers() }
+    cell.observe { [weak self] in
+      self?.notifyObservers()
+    } status: { [weak self] in
+      if let self { registrar.withMutation(of: self, keyPath: \.status) {} }
+    }
   }
 
   /// The swarm's last known value with your unsent edits, or the initial value if the key has been deleted.
@@ -64,10 +68,16 @@ public final class SharedDocument<Value: Codable & Sendable>: Observable, Sendab
     return cell.view.phase.failure ?? cache.withLock { refresh(&$0, to: cell.view.shown) }
   }
 
+  /// Whether the document is connected, and how many edits wait.
+  public var status: CopyStatus {
+    registrar.access(self, keyPath: \.status)
+    return cell.view.status
+  }
+
   /// Changes the value, and returns the closure's result. Only the difference is sent.
   ///
   /// Edits run one at a time, so keep `body` short. Each edit converts the whole value. To stream into a text, use
-  /// ``append(_:to:)``.
+  /// ``append(_:to:startsRun:)``.
   ///
   /// If the document does not fit the type, an edit that assigns the damaged parts repairs it. To check that, the
   /// document calls `body` up to three times, with substitutes for those parts.
@@ -109,6 +119,9 @@ public final class SharedDocument<Value: Codable & Sendable>: Observable, Sendab
   /// - Throws: ``SwarmError/refused(_:)`` for the first edit that was refused since the last call. After a connection
   ///   error, the document keeps its edits and tries again.
   public func flush() async throws { try await untyped.flush() }
+
+  /// Waits until your earlier edits are in the document's store. See ``SynchronizedCopy/save()``.
+  public func save() async throws(SwarmError) { try await untyped.save() }
 
   /// Flushes the document and stops it. It sends the waiting edits even if the calling task is cancelled.
   ///
@@ -164,18 +177,19 @@ extension StateSynchronizer {
   /// Opens a document as a value of your own type, and creates the key with the initial value if it is absent.
   ///
   /// If several agents open the key at once, exactly one of them creates it. A field that the stored document lacks
-  /// takes its value from `initial`.
+  /// takes its value from `initial`. With a store, the document also opens offline, as ``copy(of:store:)`` describes.
   ///
   /// - Throws: `.invalid` with the path of a field that would not read back, whose merge rule cannot apply, or whose
   ///   stored value does not fit the type.
-  public func shared<Value: Codable & Sendable>(_ key: String, initial: Value) async throws(SwarmError)
+  public func shared<Value: Codable & Sendable>(_ key: String, initial: Value, store: (any ReplicaStore)? = nil)
+    async throws(SwarmError)
     -> SharedDocument<Value>
   {
     let coder = DocumentCoder(initial: initial, isStrict: true)
     let created = try coder.creating(initial).edit.value
-    if try await read(key) == nil { try await createUnlessPresent(key, created) }
-    let untyped = try await copy(of: key)
-    let cell = try await untyped.link.cell(of: untyped.id)
+    if store == nil, try await read(key) == nil { try await createUnlessPresent(key, created) }
+    let untyped: SynchronizedCopy<StateValue> = try await openCopy(of: key, type: nil, store: store, initial: created)
+    let cell = untyped.cell
     guard cell.withState({ $0.value.policy.acceptsEditRules }) else {
       throw .invalid(
         field: "/hub", "this hub is too old to apply a type's merge rules; upgrade it, or use copy(of:initial:)")

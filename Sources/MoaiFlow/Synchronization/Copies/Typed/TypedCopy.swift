@@ -8,7 +8,7 @@
 ///
 /// An edit sends only what it changed, so fields that the type does not know survive. A `Date` is an RFC 3339 string.
 public struct TypedCopy<Value: Codable & Sendable>: Sendable {
-  /// The untyped copy, for its changes and callbacks.
+  /// The untyped copy, for its changes, status and store, and to append to a text.
   public let document: SynchronizedCopy<StateValue>
   fileprivate let coder: DocumentCoder<Value>
 
@@ -67,6 +67,15 @@ extension StateSynchronizer {
     let coder = DocumentCoder(initial: initial, isStrict: false)
     if try await read(key) == nil { try await createUnlessPresent(key, coder.creating(initial).edit.value) }
     return TypedCopy(document: try await copy(of: key), coder: coder)
+  }
+
+  /// Opens a typed copy with a store, as ``copy(of:store:)`` does.
+  public func copy<Value: Codable & Sendable>(of key: String, initial: Value, store: any ReplicaStore)
+    async throws(SwarmError) -> TypedCopy<Value>
+  {
+    let coder = DocumentCoder(initial: initial, isStrict: false)
+    let created = try coder.creating(initial).edit.value
+    return TypedCopy(document: try await openCopy(of: key, type: nil, store: store, initial: created), coder: coder)
   }
 
   func createUnlessPresent(_ key: String, _ value: StateValue) async throws(SwarmError) {

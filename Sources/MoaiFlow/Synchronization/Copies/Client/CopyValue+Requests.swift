@@ -1,0 +1,44 @@
+import MoaiCRDT
+
+extension CopyValue {
+  /// The oldest pending edits, as a request has them.
+  ///
+  /// - Parameter fromAbsent: whether the first patch starts at an absent value instead of the confirmed one.
+  func edits(atMost count: Int, bytes limit: Int, fromAbsent: Bool, at time: Int64) -> [CopyEdit] {
+    var edits: [CopyEdit] = []
+    var bytes = 0
+    var value = fromAbsent ? .none : confirmed
+    let sendsPreviews = !fromAbsent && pending.first.flatMap(typedPreview) != nil
+    var crossed = HeldPaths()
+    for edit in pending.prefix(count) {
+      let rules = policy.acceptsEditRules ? edit.rules : EditRules()
+      let content: CopyEdit.Content
+      switch edit.content {
+      case _ where sendsPreviews:
+        guard let steps = typedPreview(of: edit) else { return edits }
+        content = .patch(.init(steps: steps, rules: rules))
+      case .operations(let operations, let base):
+        content = .operations(operations, base: base, ageMilliseconds: max(0, time - edit.time))
+      case .patch(var steps, _):
+        let start = edit.start.map(\.value) ?? value
+        let from = edit.start == nil ? [] : DocumentPatch.textSteps(from: value, to: start) { _ in false }
+        crossed.insert(from.map(\.path))
+        // The hub would have to compare texts to place this edit, which the next request can send as its preview.
+        if !fromAbsent, typedPreview(of: edit) != nil, crossed.overlaps(steps.map(\.path)) { return edits }
+        if edit.isContested, steps.count == 1 { steps[0].isContested = true }
+        content = .patch(.init(from: from, steps: steps, followsRejected: edit.followsRejected, rules: rules))
+        value = try? steps.applied(to: start)
+      }
+      let next = CopyEdit(number: edit.number, content: content)
+      bytes += next.json.encodedSize
+      guard edits.isEmpty || bytes <= limit else { break }
+      edits.append(next)
+    }
+    return edits
+  }
+
+  /// The preview of an edit that has only text steps in typed texts.
+  private func typedPreview(of edit: Edit) -> [DocumentChange]? {
+    edit.preview.flatMap { $0.allSatisfy { $0.offset != nil && policy.isTyped($0.path) } ? $0 : nil }
+  }
+}

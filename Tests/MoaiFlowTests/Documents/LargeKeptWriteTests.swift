@@ -1,0 +1,49 @@
+import MoaiCRDT
+import MoaiFlowTesting
+import Testing
+
+@testable import MoaiFlow
+
+/// A kept write to a large document stores only its change (rule §4.17).
+@Suite struct LargeKeptWriteTests {
+  enum Shape: CaseIterable {
+    case fields, items, list, text
+
+    /// A document of about 100 kB, in which some of the 1,000 parts are replaced.
+    func document(_ changes: [Int: String]) -> StateValue {
+      let parts = (0..<1_000).map { changes[$0] ?? "part \($0) " + String(repeating: "x", count: 90) }
+      switch self {
+      case .fields: return ["body": parts.indices.reduce(into: [:]) { $0["f\($1)"] = StateValue(parts[$1]) }]
+      case .items: return ["body": .array(parts.indices.map { ["id": StateValue($0), "text": StateValue(parts[$0])] })]
+      case .list: return ["body": .array(parts.map { StateValue($0) })]
+      case .text: return ["body": StateValue(parts.joined(separator: "\n"))]
+      }
+    }
+  }
+
+  @Test("§4.17 a small kept write can be settled, also after a trim", arguments: Shape.allCases, [false, true])
+  func settling(shape: Shape, isTrimmed: Bool) async throws {
+    var doc = try await DocumentBench(shape.document([:]))
+    let written = shape.document([500: "ben", 700: "also ben"])
+    try await doc.ann.merge("doc", shape.document([500: "ann"]), base: doc.first)
+    let refused = try await refusedMerge { [doc] in try await doc.ben.merge("doc", written, base: doc.first) }
+    let id = try #require(refused.id)
+    #expect(try await doc.swarm.keptRecord(id)?.request.count ?? .max < 3_000)
+    try await doc.cid.merge("doc", shape.document([10: "cid"]), base: doc.first)
+    if isTrimmed { try await doc.swarm.trimHistory() }
+    try await doc.restart()
+    let shown = try await doc.ben.conflict(id)?.writes.first?.document?.content
+    let isAsSent = shown == .value(written)
+    #expect(isAsSent != isTrimmed)
+    try await doc.ben.settle(id, .prefer(.written))
+    let isSettled = try await doc.value == shape.document([10: "cid", 500: "ben", 700: "also ben"])
+    #expect(isSettled)
+  }
+
+  @Test(arguments: [Shape.list, .text])
+  func anExcerptWithoutItsNeighbourIsNotGuessed(shape: Shape) {
+    let base = shape.document([:])
+    let excerpt = ChangeExcerpt(from: base, to: shape.document([500: "ben"]), on: base)
+    #expect(excerpt.sides(in: shape.document([499: "cid"])) == nil)
+  }
+}
