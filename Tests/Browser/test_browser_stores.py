@@ -121,7 +121,7 @@ class StoreTests(BrowserClientTestCase):
 
     @pytest.mark.slow
     def test_the_sample_opens_after_damage_but_not_for_another_key_or_version(self) -> None:
-        lines = (ROOT / "Tests/Released/copy-stores/typescript/version-1/typescript.store").read_text().splitlines()
+        lines = (ROOT / "Tests/Released/copy-stores/node/version-1/typescript.store").read_text().splitlines()
         self.hub.kill()
         self.load_client(self.url, token=self.secret)
         self.evaluate(DATABASE + """

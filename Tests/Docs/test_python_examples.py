@@ -21,7 +21,7 @@ REFERENCE = "reference/Python.md"
 PAGES = [
     REFERENCE, "Python.md", "reference/HTTP.md", "Install.md", "Hub.md", "Security.md", "Cluster.md", "Guarantees.md",
     "Performance.md", "Dashboard.md", "ConflictResolution.md", "StateSynchronization.md", "Documents.md",
-    "Copies.md", "TypedDocuments.md", "Schemas.md", "Transactions.md",
+    "Copies.md", "Offline.md", "TypedDocuments.md", "Schemas.md", "Transactions.md",
 ]
 DOCUMENTED_ADDRESS = "http://127.0.0.1:8420"
 

@@ -40,12 +40,9 @@ import Testing
     // example ends
 
     // example begins
-    let typed = KeyPolicy(pattern: GlobPattern("answer"), merge: try MergeRules(["/text": .text]))
-    try await swarm.replaceSettings(SwarmSettings(policies: [typed]))
     let answer = try await alice.state.copy(of: "answer")
-    try await answer.edit { $0["text"] = "" }
-    for token in ["The ", "cache ", "is "] { try await answer.edit { $0["text"]?.stringValue? += token } }
-    try await answer.submit { $0["text"]?.stringValue? += "cold." }.outcome()
+    for token in ["The ", "cache ", "is "] { try await answer.append(token, to: "/text") }
+    try await answer.append("cold.", to: "/text").outcome()
     print(try await bob.state.readOnlyCopy(of: "answer").value)  // {"text":"The cache is cold."}
     try await answer.close()
     // example ends

@@ -6,7 +6,8 @@ import Testing
   private let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
 
   @Test(arguments: [
-    "ConflictResolution.md", "Copies.md", "Documents.md", "History.md", "Offline.md", "StateSynchronization.md",
+    "ConflictResolution.md", "Copies.md", "Documents.md", "History.md", "Offline.md", "reference/Replicas.md",
+    "StateSynchronization.md",
     "Swift.md", "TutorialPrograms.md", "TypedDocuments.md", "Votes.md", "reference/Swift.md", "../README.md",
   ])
   func everySwiftBlockIsATestedExample(page: String) throws {
