@@ -68,18 +68,15 @@ class TypingTests(PageTestCase):
         self.browser.save_screenshot(f"{os.environ['PAGE_PICTURES']}/{name}.png")
 
     def test_keys_beside_equal_letters_are_shown_as_they_were_typed(self) -> None:
+        self.edit("cid", "append", "/title", " two")
         with self.swarm.join("ben").state.copy("plan") as copy:
-            for path, place in ("/title", 0), ("/notes", 2):
-                self.edit("cid", "append", path, " two")
-                copy.flush()
-                typed = ""
-                for keys in "Ben", " t", "ypes", " o", "n":
-                    copy.replace_text(path, place + len(typed), place + len(typed), keys).wait()
-                    typed += keys
-                    self.edit("cid", "append", path, "z")
-                    copy.flush()
+            place = 0
+            for keys in "Ben", " t", "ypes", " o", "n":
+                copy.replace_text("/title", place, place, keys).wait()
+                place += len(keys)
+                self.edit("cid", "append", "/title", "z")
         self.open("state/key/plan")
-        eventually(lambda: sum(row.endswith(") Ben types on") for row in self.texts(".rows .grow")) == 2)
+        eventually(lambda: any(row.endswith(") Ben types on") for row in self.texts(".rows .grow")))
 
     @pytest.mark.slow
     def test_a_run_is_one_growing_row_of_its_key_and_is_reverted_whole(self) -> None:

@@ -27,7 +27,7 @@ def test_the_conflicts_of_a_key_include_writes_that_changed_nothing():
             swarm.join("ann").state.merge(key, {"title": "mine"})
             with contextlib.suppress(HubError):
                 swarm.join(f"loser-of-{key}").state.merge(key, {"title": "yours"}, base=0)
-        for start in "since=0", "before=100":
+        for start in "limit=9", "before=4":
             with urllib.request.urlopen(f"{hub.url}/v1/swarms/default/log?kind=conflict&key=plan&{start}") as response:
                 assert [entry["agent_id"] for entry in json.load(response)["entries"]] == ["loser-of-plan"]
 

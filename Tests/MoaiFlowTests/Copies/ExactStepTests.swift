@@ -127,7 +127,7 @@ import Testing
     #expect(try await both.settle() == "Wait 900 or so s")
   }
 
-  @Test("§3.13 two streams into one item each stay in one piece", arguments: sample(0..<64))
+  @Test("§3.13 two streams into one item each stay in one piece", arguments: sample(0..<256))
   func streams(seed: Int) async throws {
     var random = SplitMix64(seed: UInt64(seed))
     let both = try await Authors("", hasPolicy: false)
@@ -137,6 +137,7 @@ import Testing
       let copy = [both.ann, both.ben][index]
       switch random.below(12) {
       case 0: try copy.edit { $0["list"]?.arrayValue?.insert(["id": StateValue(number)], at: 0) }
+      case 11 where seed % 2 == 1: try copy.edit { $0["count\(index)"] = StateValue(number) }
       case 1..<6:
         let token = [" the", " to", "t", " \(index)"][random.below(4)]
         try copy.state.append(token, to: "/list/id=m/text", startsRun: false)

@@ -51,6 +51,9 @@ def _edits_of_one_form(log: _EditLog, now: float, has_base: bool) -> Iterator[di
             # After a `from`, the hub would compare texts. In the next request, the edit keeps its exact offsets.
             if has_base and log.policy.is_typing(edit.preview) and changed.overlaps(_step_paths(edit.patch)):
                 return
+            # A list step shifts the paths of the later edits.
+            if changed:
+                changed.add(_step_paths([step for step in edit.patch if "index" in step]))
             yield _patch_fields(log, edit, lead)
 
 

@@ -295,6 +295,7 @@ class KeyEvent(_KeyEventBase, total=False):
     logical: int
     patch: list[dict[str, Any]]
     rewind: dict[str, Any]
+    text_step: dict[str, Any]
     via: str
 
 

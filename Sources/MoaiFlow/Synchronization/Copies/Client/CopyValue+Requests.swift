@@ -25,6 +25,8 @@ extension CopyValue {
         crossed.insert(from.map(\.path))
         // The hub would have to compare texts to place this edit, which the next request can send as its preview.
         if !fromAbsent, typedPreview(of: edit) != nil, crossed.overlaps(steps.map(\.path)) { return edits }
+        // A list step shifts the paths of the later edits.
+        if !crossed.isEmpty { crossed.insert(steps.filter { $0.index != nil }.map(\.path)) }
         if edit.isContested, steps.count == 1 { steps[0].isContested = true }
         content = .patch(.init(from: from, steps: steps, followsRejected: edit.followsRejected, rules: rules))
         value = try? steps.applied(to: start)

@@ -60,6 +60,7 @@ extension CopyRequestHandler {
     var rest = request.edits[...]
     var longest = startsAfterRefusal ? 1 : rest.count
     var base = request.base.map { RunBase(revision: $0.revision) }
+    let editedTexts = Set(request.edits.flatMap(\.steps).filter { $0.offset != nil }.map(\.path))
     let lastTyping = request.edits.last(where: changesTypedText)?.number ?? 0
     while let next = rest.first {
       let isDecided = next.number <= record.decided
@@ -79,7 +80,9 @@ extension CopyRequestHandler {
         if request.base != nil { throw .refused(.copy(.staleBase(copy))) }
         throw .invalid(field: "/edits/\(next.number - first)", "has a step that does not fit the value")
       }
-      if isDecided || !run.firstEdit.from.isEmpty { base = nil }
+      // A `from` comes from a comparison, so it cannot place typing in a text that it changes.
+      if isDecided || run.firstEdit.from.contains(where: { editedTexts.contains($0.path) }) { base = nil }
+      base?.missed.insert(contentsOf: run.firstEdit.from.reversed().map(\.inverse), at: 0)
       switch isDecided ? nil : try await merge(run, from: seen, at: base, to: written) {
       case .stopped?: return
       case .split?:
@@ -164,7 +167,17 @@ extension CopyRequestHandler {
   }
 }
 
+extension CopyEdit {
+  fileprivate var steps: [DocumentChange] { if case .patch(let patch) = content { patch.steps } else { [] } }
+}
+
 extension DocumentChange {
+  fileprivate var inverse: DocumentChange {
+    var step = DocumentChange(path: path, index: index, line: line, old: new, new: old)
+    step.offset = offset
+    return step
+  }
+
   /// Whether both steps only insert, and a text's second insertion directly follows the first.
   fileprivate func isExtended(by next: DocumentChange) -> Bool {
     onlyInserts && next.onlyInserts && next.splice?.offset == splice.map { $0.offset + $0.new.count }

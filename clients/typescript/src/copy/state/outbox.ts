@@ -108,7 +108,11 @@ export class Outbox {
       const from = isTyping ? [] : edit === oldest ? first() : edit.from;
       for (const {path} of from) changedPaths.add(path);
       // After a `from`, the hub would have to compare the texts. The next request has the exact steps.
-      if (hasBase && !isTyping && this.typedPreviewOf(edit)?.some(step => isChanged(step.path))) return;
+      if (hasBase && !isTyping && this.typedPreviewOf(edit) && patch.some(step => isChanged(step.path))) return;
+      // A list step shifts the paths of the later edits.
+      for (const {path, index} of patch) {
+        if (changedPaths.size > 0 && index !== undefined) changedPaths.add(path);
+      }
       yield {
         n: edit.n,
         patch,
