@@ -110,16 +110,19 @@ test("a restored store does not take an edit for accepted whose rejection the hu
   assert.deepEqual(copy.refusedEdits[0].patch.map(step => step.path), ["/a", "/c", "/b"]);
 });
 
-test("edits that are 29 days old count as sent, and keep their age", async context => {
+test("edits keep their age, and are kept as refused once the hub may have forgotten their ID", async context => {
   const {open, editAndClose, setOnline, bodies} = await storing(context, "counter");
-  const ageMs = 29 * 24 * 3600 * 1000 + 1000;
-  const then = Date.now() - ageMs;
-  const clock = mock.method(Date, "now", () => then);
-  await editAndClose(draft => draft.value++).finally(() => clock.mock.restore());
+  const dayMs = 24 * 3600 * 1000;
+  for (const days of [30, 28]) {
+    const then = Date.now() - days * dayMs;
+    const clock = mock.method(Date, "now", () => then);
+    await editAndClose(draft => draft.value += days).finally(() => clock.mock.restore());
+  }
   setOnline(true);
-  await (await open()).flush();
-  assert.equal(bodies("/copies/open")[0].copies[0].sent, 1);
-  assert(bodies("/edits")[0].edits[0].age_ms >= ageMs);
+  const copy = await open();
+  await assert.rejects(copy.flush(), {code: "outcome_unknown"});
+  assert.deepEqual([copy.value, copy.refusedEdits.length], [28, 1]);
+  assert(bodies("/edits")[0].edits[0].age_ms > 27 * dayMs);
 });
 
 test("a copy that cannot save sends nothing, loses nothing, and recovers by itself", async context => {
