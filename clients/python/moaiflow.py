@@ -408,6 +408,7 @@ class KeyEvent(_KeyEventBase, total=False):
     logical: int
     patch: list[dict[str, Any]]
     rewind: dict[str, Any]
+    text_step: dict[str, Any]
     via: str
 
 
@@ -6719,13 +6720,16 @@ class _LatestRun:
         new = _value_at(shown, self.path)
         start = self.start
         end = self.end
+        # If nothing differs there, the conflict has been settled for this run.
+        differs = False
         for step in _text_differences(self.path, old, new, is_typed=True) if old != new else ():
             old_end = step["at"] + _utf8_length(step["old"])
             growth = step["at"] + _utf8_length(step["new"]) - old_end
             if step["at"] <= end:
+                differs = differs or old_end >= start
                 start = start + growth if old_end < start else min(start, step["at"])
                 end = max(end, old_end) + growth
-        return start <= offset <= end
+        return differs and start <= offset <= end
 
     def extend(self, text: str, after: JSON) -> None:
         self.end += _utf8_length(text)
@@ -6800,7 +6804,9 @@ class _TextRuns:
 
     def note_outcomes(self, decided: list[_PendingEdit], pending: Sequence[_PendingEdit], now: float) -> None:
         self._appends = {path: each for path, each in self._appends.items() if self.append_end(path, now)}
-        conflicts = (edit for edit in decided if edit.rejection and edit.rejection.code == "merge_conflict")
+        conflicts = [edit for edit in decided if edit.rejection and edit.rejection.code == "merge_conflict"]
+        if pending and pending[-1].follows_rejected:
+            conflicts += [edit for edit in decided if edit.is_contested]
         if (run := self.latest) and any(edit.number >= run.first_edit for edit in conflicts):
             run.refused_until = now + _REFUSAL_MEMORY
         steps = next((edit.preview for edit in reversed(decided) if edit.rejection is None), None)
@@ -7130,6 +7136,9 @@ class _EditLog:
         if self.kind in ("counter", "set"):
             self._shown = self._with_operations(confirmed)
         elif self.kind == "document" and (self.pending or self.runs.ends):
+            # The hub replaces a short string as a whole if only the copy's own edits have made it a typed text.
+            if patch and any("at" not in step and self.policy.is_typed(step["path"]) for step in patch):
+                patch = None
             foreign = patch if patch is not None and not edits else self._foreign_steps(edits, confirmed)
             moved = self._move_previews(confirmed, foreign, has_undone=has_marked)
             self._shown = self._previews.shown(shown)
@@ -7253,6 +7262,9 @@ def _edits_of_one_form(log: _EditLog, now: float, has_base: bool) -> Iterator[di
             # After a `from`, the hub would compare texts. In the next request, the edit keeps its exact offsets.
             if has_base and log.policy.is_typing(edit.preview) and changed.overlaps(_step_paths(edit.patch)):
                 return
+            # A list step shifts the paths of the later edits.
+            if changed:
+                changed.add(_step_paths([step for step in edit.patch if "index" in step]))
             yield _patch_fields(log, edit, lead)
 
 
@@ -7275,14 +7287,6 @@ def _patch_fields(log: _EditLog, edit: _PendingEdit, lead: list[_Step]) -> dict[
     elif edit.has_numeric_strings:
         fields["same_change"] = "numeric_strings"
     return fields
-
-
-def _drop_contested_marks(edits: list[dict[str, JSON]]) -> bool:
-    """Returns whether there were any. It leaves the pending edits' own steps as they are."""
-    marked = [edit for edit in edits if any("contested" in step for step in edit.get("patch", ()))]
-    for edit in marked:
-        edit["patch"] = [{name: step[name] for name in step if name != "contested"} for step in edit["patch"]]
-    return bool(marked)
 
 
 def _request_size(edit: dict[str, JSON]) -> int:
@@ -7423,8 +7427,6 @@ class _CopyState:
         self._openings = 0
         self._needs_whole = False
         self._has_stale_base = False
-        # Hubs up to 0.6.0 refuse a step with `contested`.
-        self._omits_contested = False
         # The numbers of the last edit that was sent, that the hub has, and that must be sent alone.
         self._sent = 0
         self._accepted = 0
@@ -7530,7 +7532,6 @@ class _CopyState:
         self.is_open = True
         self._openings += 1
         self._needs_whole = False
-        self._omits_contested = False
         self._accepted = 0
         for flush in self._flushes:
             flush.revision = None
@@ -7573,8 +7574,6 @@ class _CopyState:
         oldest = self.edits.decided + 1
         last = oldest if oldest <= self._alone_until else self._last_sendable
         body: dict[str, JSON] = {"edits": _next_edits(self.edits, last, now, has_base=not self._has_stale_base)}
-        if self._omits_contested:
-            _drop_contested_marks(body["edits"])
         if self.edits.pending[0].patch and not self._has_stale_base:
             body["base"] = self.edits.cursor
         self._sent = max(self._sent, body["edits"][-1]["n"])
@@ -7608,9 +7607,6 @@ class _CopyState:
             return _Effects()
         if error.status not in _UNREADABLE or not edits:
             raise error
-        if "contested" in str(error) and _drop_contested_marks(edits):
-            self._omits_contested = True
-            return _Effects()
         if len(edits) > 1:
             self._alone_until = edits[-1]["n"]
             return _Effects()
