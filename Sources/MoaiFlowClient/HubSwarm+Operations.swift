@@ -19,7 +19,7 @@ extension HubSwarm {
       } catch {
         if case .cancelled = error, let written { return written }
         if let value = operation.recover(error) { return value }
-        // The hub had accepted this token, so it is no second refusal. The next request renews it.
+        // The hub had accepted this token, so this is not a second refusal. The next request renews it.
         if transport.tokens.isRenewable, case .denied(let why) = error, why.hasSuffix("while the request waited") {
           continue
         }

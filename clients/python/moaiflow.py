@@ -4954,7 +4954,7 @@ class _TokenSource:
         return True
 
     def has_expired_in_wait(self, error: HubError) -> bool:
-        """Whether the hub had accepted the new token of a long poll, so that its 401 is no second refusal."""
+        """Whether the hub had accepted the new token of a long poll, so that its 401 is not a second refusal."""
         return self.function is not None and error.status == 401 and "while the request waited" in error.detail
 
     def request(self, function: Callable[[], object], now: float, timeout: float) -> _TokenCall:
@@ -8156,7 +8156,7 @@ class _CopyStore:
                 _log.warning("%s", failure)
         with self._lock:
             self.attempted = changes
-            # A repeated failure is no new status.
+            # A repeated failure does not change the status.
             if str(failure) != str(self.error):
                 self.error = failure
             if failure is None:

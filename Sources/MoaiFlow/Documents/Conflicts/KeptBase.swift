@@ -2,7 +2,7 @@ import MoaiCRDT
 
 /// The base of a kept write to a large document, in a size that depends only on the changes (rule §4.17).
 ///
-/// The key's history gives the exact base. Once that is trimmed, the excerpt gives one that merges alike.
+/// The key's history gives the exact base. Once that is trimmed, the excerpt gives an equivalent base.
 struct KeptBase: Sendable {
   /// A smaller base is kept whole.
   private static let largeBytes = 64 << 10

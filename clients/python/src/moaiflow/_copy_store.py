@@ -117,7 +117,7 @@ class _CopyStore:
                 _log.warning("%s", failure)
         with self._lock:
             self.attempted = changes
-            # A repeated failure is no new status.
+            # A repeated failure does not change the status.
             if str(failure) != str(self.error):
                 self.error = failure
             if failure is None:

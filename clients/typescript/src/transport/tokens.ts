@@ -47,7 +47,7 @@ export class Tokens {
     if (this.canRenew && this.valid === grant) this.valid = undefined;
   }
 
-  /** Whether the hub had accepted the new token of a long poll, so that its 401 is no second refusal. */
+  /** Whether the hub had accepted the new token of a long poll, so that its 401 is not a second refusal. */
   hasExpiredInWait(error: unknown): boolean {
     return this.canRenew && error instanceof HubError && error.problem.detail.endsWith("while the request waited");
   }

@@ -44,7 +44,7 @@ extension CopyLink {
     if let rejection = member.cell.rejections.withLock({ $0.takeForClose(by: .current) }) { throw rejection }
   }
 
-  /// Closes a copy whose unsent edits stay in its store, so that a lost connection is no error.
+  /// Closes a copy whose unsent edits stay in its store, so that a lost connection is not an error.
   private func closeStored(_ member: Member) async throws {
     let id = member.state.id
     if case .open = member.phase { member.phase = .closing }
