@@ -82,7 +82,12 @@ final class NATSLine: @unchecked Sendable {
       library.pointee.options_use_global_delivery(settings, true),
     ] { try check(status, "an option") }
     var connection: OpaquePointer?
-    try check(library.pointee.connect(&connection, settings), "cannot reach a NATS server at \(options.shownServers)")
+    var status = library.pointee.connect(&connection, settings)
+    // Servers reject about 1 in 250 handshakes of libnats with valid credentials. Each attempt signs a new nonce.
+    for _ in 1...3 where status == NATSLine.refused && options.credentials != nil {
+      status = library.pointee.connect(&connection, settings)
+    }
+    try check(status, "cannot reach a NATS server at \(options.shownServers)")
     guard let connection else { throw .failed("libnats has no connection") }
     (self.library, self.connection, self.options) = (library, connection, options)
   }
