@@ -44,10 +44,18 @@ import Testing
   private func settle(_ shape: Shape, after later: [Int: String]) async throws -> StateValue? {
     let doc = try await DocumentBench(shape.document([:]))
     try await doc.ann.merge("doc", shape.document([500: "ann"]), base: doc.first)
-    let refused = try await refusedMerge { try await doc.ben.merge("doc", shape.document([500: "ben"]), base: doc.first) }
-    try await doc.cid.put("doc", field: "body", try #require(shape.document(later)["body"]))
+    let refused = try await refusedMerge {
+      try await doc.ben.merge("doc", shape.document([500: "ben"]), base: doc.first)
+    }
+    try await doc.cid.put(try #require(shape.document(later)["body"]), field: "body", in: "doc")
     try await doc.swarm.trimHistory()
-    try await doc.ben.settle(try #require(refused.id), .prefer(.written))
+    var id = try #require(refused.id)
+    if later[500] != "ann" {
+      // A settlement does not overwrite a change that its conflict did not show.
+      let again = try await refusedMerge { [id] in try await doc.ben.settle(id, .prefer(.written)) }
+      id = try #require(again.id)
+    }
+    try await doc.ben.settle(id, .prefer(.written))
     return try await doc.value
   }
 
