@@ -9,7 +9,7 @@ package indirect enum ChangeExcerpt: Sendable, Hashable {
   /// Fields of an object by their names, or items of a list by their IDs.
   case members([Member])
   /// Ranges of a list or a text, in ascending order.
-  case ranges([Span])
+  case ranges([Span], Landmarks)
 
   package struct Member: Sendable, Hashable {
     let name: StateValue
@@ -17,10 +17,8 @@ package indirect enum ChangeExcerpt: Sendable, Hashable {
   }
 
   package struct Span: Sendable, Hashable {
-    /// The unit before the range, or nil at the start.
-    let after: StateValue?
-    /// The unit after the range, or nil at the end.
-    let before: StateValue?
+    /// The place in the version that the landmarks describe.
+    let place: Range<Int>
     let base: [StateValue]
     let written: [StateValue]
   }
@@ -44,7 +42,8 @@ package indirect enum ChangeExcerpt: Sendable, Hashable {
       }
     }
     if let old = base.units, let new = written.units, let current = stored.units {
-      self = .ranges(Self.spans(from: old, to: new, on: current))
+      let spans = Self.spans(from: old, to: new, on: current)
+      self = .ranges(spans, Landmarks(around: spans.map(\.place), in: current.map(\.unitName)))
     }
   }
 
@@ -55,17 +54,16 @@ package indirect enum ChangeExcerpt: Sendable, Hashable {
       return found.count == places.count && old[index] == new[found[1]] ? found : nil
     }
     for side in 1...2 { anchors = anchors.map { $0[side] }.longestAscendingRun().map { anchors[$0] } }
-    return zip([[-1, -1]] + anchors, anchors + [[old.count, new.count]]).compactMap { first, last in
+    let ends = [old.count, new.count, stored.count]
+    return zip([[-1, -1, -1]] + anchors, anchors + [ends]).compactMap { first, last in
       let base = old[first[0] + 1..<last[0]]
       let written = new[first[1] + 1..<last[1]]
       guard base != written else { return nil }
-      return Span(
-        after: first[0] < 0 ? .none : old[first[0]].unitName,
-        before: last[0] == old.count ? .none : old[last[0]].unitName, base: Array(base), written: Array(written))
+      return Span(place: first[2] + 1..<last[2], base: Array(base), written: Array(written))
     }
   }
 
-  /// A version with the changed parts as their author saw them, and as it wrote them. Nil if a part cannot be found.
+  /// A version with the changed parts as their author saw them, and as it wrote them. Nil if their parent is gone.
   package func sides(in value: StateValue?) -> (base: StateValue?, written: StateValue?)? {
     switch self {
     case .whole(let base, let written): return (base, written)
@@ -73,26 +71,20 @@ package indirect enum ChangeExcerpt: Sendable, Hashable {
       guard let value, var base = value.members else { return nil }
       var written = base
       for change in changes {
-        guard value.objectValue != nil || base.keys.contains(change.name),
-          let sides = change.excerpt.sides(in: base[change.name])
-        else { return nil }
+        guard let sides = change.excerpt.sides(in: base[change.name]) else { return nil }
         base[change.name] = sides.base
         written[change.name] = sides.written
       }
       return (value.with(members: base), value.with(members: written))
-    case .ranges(let spans):
+    case .ranges(let spans, let landmarks):
       guard let value, let units = value.units else { return nil }
-      let places = units.placesByName
       var base: [StateValue] = []
       var written: [StateValue] = []
       var done = 0
-      for span in spans {
-        let first: Int? = if let name = span.after { places[name] } else { -1 }
-        let last: Int? = if let name = span.before { places[name] } else { units.count }
-        guard let first, let last, first + 1 >= done, first < last else { return nil }
-        base += units[done..<first + 1] + span.base
-        written += units[done..<first + 1] + span.written
-        done = last
+      for (span, place) in zip(spans, landmarks.locate(spans.map(\.place), in: units.map(\.unitName))) {
+        base += units[done..<place.lowerBound] + span.base
+        written += units[done..<place.lowerBound] + span.written
+        done = place.upperBound
       }
       return (value.with(units: base + units[done...]), value.with(units: written + units[done...]))
     }
@@ -116,7 +108,11 @@ extension StateValue {
   }
 
   fileprivate func with(members: [StateValue: StateValue]) -> StateValue {
-    if let items = arrayValue { return .array(items.compactMap { members[$0.unitName] }) }
+    if let items = arrayValue {
+      let names = items.map(\.unitName)
+      // An item that was removed returns at the end.
+      return .array((names + Set(members.keys).subtracting(names).sorted()).compactMap { members[$0] })
+    }
     let fields = members.compactMap { name, value in name.text.map { StateObject.Field($0, value) } }
     return .object(StateObject(ascending: fields.sorted { $0.name < $1.name }))
   }
@@ -155,12 +151,14 @@ extension ChangeExcerpt {
         member.name.encode(into: &writer)
         member.excerpt.encode(into: &writer)
       }
-    case .ranges(let spans):
+    case .ranges(let spans, let landmarks):
       writer.byte(2)
       writer.list(spans) { span, writer in
-        for name in [span.after, span.before] { writer.optionalValue(name) }
+        writer.count(span.place.lowerBound)
+        writer.count(span.place.count)
         for units in [span.base, span.written] { writer.list(units) { $0.encode(into: &$1) } }
       }
+      landmarks.encode(into: &writer)
     }
   }
 
@@ -173,13 +171,13 @@ extension ChangeExcerpt {
           Member(name: try StateValue(from: &reader), excerpt: try Self(from: &reader, depth: depth - 1))
         })
     case 2:
-      self = .ranges(
-        try reader.list("excerpt.ranges") { reader throws(DecodingFailure) in
-          Span(
-            after: try reader.optionalValue("range.after"), before: try reader.optionalValue("range.before"),
-            base: try reader.values("range.base", depth: depth),
-            written: try reader.values("range.written", depth: depth))
-        })
+      let spans = try reader.list("excerpt.ranges") { reader throws(DecodingFailure) in
+        let start = try reader.unitCount()
+        return Span(
+          place: try start..<start + reader.unitCount(), base: try reader.values("range.base", depth: depth),
+          written: try reader.values("range.written", depth: depth))
+      }
+      self = .ranges(spans, try Landmarks(from: &reader))
     case let tag: throw reader.failure(.malformed("\(tag) is not an excerpt at this depth"), "excerpt")
     }
   }

@@ -40,10 +40,39 @@ import Testing
     #expect(isSettled)
   }
 
-  @Test(arguments: [Shape.list, .text])
-  func anExcerptWithoutItsNeighbourIsNotGuessed(shape: Shape) {
-    let base = shape.document([:])
-    let excerpt = ChangeExcerpt(from: base, to: shape.document([500: "ben"]), on: base)
-    #expect(excerpt.sides(in: shape.document([499: "cid"])) == nil)
+  /// Keeps Ben's change of part 500, stores a later version, trims the history, and settles in Ben's favour.
+  private func settle(_ shape: Shape, after later: [Int: String]) async throws -> StateValue? {
+    let doc = try await DocumentBench(shape.document([:]))
+    try await doc.ann.merge("doc", shape.document([500: "ann"]), base: doc.first)
+    let refused = try await refusedMerge {
+      try await doc.ben.merge("doc", shape.document([500: "ben"]), base: doc.first)
+    }
+    try await doc.cid.put(try #require(shape.document(later)["body"]), field: "body", in: "doc")
+    try await doc.swarm.trimHistory()
+    var id = try #require(refused.id)
+    if later[500] != "ann" {
+      // A settlement does not overwrite a change that its conflict did not show.
+      let again = try await refusedMerge { [id] in try await doc.ben.settle(id, .prefer(.written)) }
+      id = try #require(again.id)
+    }
+    try await doc.ben.settle(id, .prefer(.written))
+    return try await doc.value
+  }
+
+  @Test("§4.17 a kept write outlives its history and its neighbours", arguments: Shape.allCases, ["ann", "cid"])
+  func changedNeighbours(shape: Shape, contested: String) async throws {
+    var later = Dictionary(uniqueKeysWithValues: (495...505).map { ($0, "new \($0)") })
+    later[3] = "two\nlines"
+    later[500] = contested
+    let settled = try await settle(shape, after: later)
+    later[500] = "ben"
+    let isRight = settled == shape.document(later)
+    #expect(isRight)
+  }
+
+  @Test func aKeptLineWhosePlaceIsUncertainReplacesNothing() async throws {
+    let settled = try await settle(.text, after: [499: "one", 500: "two\nthree", 501: "four"])
+    let isRight = settled == Shape.text.document([499: "ben\none", 500: "two\nthree", 501: "four"])
+    #expect(isRight)
   }
 }
