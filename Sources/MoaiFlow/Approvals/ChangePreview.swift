@@ -95,7 +95,7 @@ extension Swarm {
     let person = waiting.change != nil && waiting.choice != nil ? AgentID.coordinator : nil
     let trial = try await trial(of: job, by: waiting.author, else: person)
     let bytes = trial.rehearsal.effects.reduce(0) { $0 + max($1.bytes, $1.before?.viewSize ?? 0) }
-    let keys = await MergeLane.run(bytes: bytes) {
+    let keys = await MergeLane.run(for: epoch, bytes: bytes) {
       trial.rehearsal.effects.map { effect in
         let diff = DocumentPatch.steps(from: effect.before?.view(trial.agents), to: effect.after)
         return ChangePreview.KeyDiff(key: effect.key, diff: diff)

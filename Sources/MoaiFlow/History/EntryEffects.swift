@@ -59,7 +59,10 @@ struct EntryEffects: Sendable {
     }
     var patches: [StateKey: PatchWrite] = [:]
     switch entry.action {
-    case .write: for write in entry.writes { patches[write.key] = write.document }
+    case .write:
+      // A refused write has made no patch, but a deadline may have changed its key in the same entry.
+      guard !applied.outcome.isRepeat, (try? applied.outcome.accepted()) != nil else { break }
+      for write in entry.writes { patches[write.key] = write.document }
     case .approval: for write in applied.decidedWrites?.writes ?? [] { patches[write.key] = write.document }
     case .command, .conflict, .copies, .settingsChange, .failedCheck, .submission, .notificationClaim, .agentSweep:
       break

@@ -52,23 +52,33 @@ enum JournalContent: Sendable, Hashable {
   }
 }
 
+extension HistoryPage.Change {
+  /// The change with any content that the index has left in the journal, and the size of that content.
+  func addingContent(of key: StateKey, from journal: any Journal) async throws(SwarmError) -> (change: Self, bytes: Int)
+  {
+    guard let journalContent else { return (self, 0) }
+    let stored: JournalEntry?
+    do { stored = try await journal.read(after: revision - 1, entryLimit: 1, byteLimit: 1).first } catch {
+      throw SwarmError(error)
+    }
+    let writes = try stored?.entry(after: revision - 1).writes.filter { $0.key == key } ?? []
+    guard let whole = journalContent.completing(self, from: writes) else {
+      throw .corrupt(revision: revision, "the entry lacks the write that the history index names")
+    }
+    return (whole, writes.reduce(0) { $0 + ($1.document?.patch.approximateSize ?? $1.approximateSize) })
+  }
+}
+
 extension HistorySlice<HistoryPage.Change> {
   /// Reads the content that the index has left in the journal. It ends the page early if that content is large.
   func addingContent(of key: StateKey, from journal: any Journal) async throws(SwarmError) -> HistorySlice {
     var page = self
     var bytes = 0
     for (index, change) in items.enumerated() {
-      guard let content = change.journalContent else { continue }
-      let stored: JournalEntry?
-      do { stored = try await journal.read(after: change.revision - 1, entryLimit: 1, byteLimit: 1).first } catch {
-        throw SwarmError(error)
-      }
-      let writes = try stored?.entry(after: change.revision - 1).writes.filter { $0.key == key } ?? []
-      guard let whole = content.completing(change, from: writes) else {
-        throw .corrupt(revision: change.revision, "the entry lacks the write that the history index names")
-      }
-      page.items[index] = whole
-      bytes += writes.reduce(0) { $0 + ($1.document?.patch.approximateSize ?? $1.approximateSize) }
+      guard change.journalContent != nil else { continue }
+      let whole = try await change.addingContent(of: key, from: journal)
+      page.items[index] = whole.change
+      bytes += whole.bytes
       // The changes of one entry stay together.
       if bytes > HistorySearch.byteLimit,
         let newer = items[..<index].lastIndex(where: { $0.revision > change.revision })

@@ -69,10 +69,11 @@ extension SwarmMachine {
     return try history(of: .key(query.key), limit: query.limit, searching: searched, before: query.before) {
       record throws(DecodingFailure) in
       try record.changes()
-    } finish: { [documentCache] indexed, journal throws(SwarmError) in
+    } finish: { [documentCache, indexer = options.historyIndexer] indexed, journal throws(SwarmError) in
       let found = try await indexed.addingContent(of: query.key, from: journal.entries)
       let versions = DocumentVersions(snapshot: snapshot, journal: journal.entries, cache: documentCache) {
-        revision throws(SwarmError) in try await SwarmState.past(of: journal, at: revision)
+        revision throws(SwarmError) in
+        try await PastKey(snapshot: snapshot, revision: revision, journal: journal, indexer: indexer).value()
       }
       let page = try await versions.completing(found, for: query)
       let changes = page.items.map { item in

@@ -1,54 +1,56 @@
 import MoaiCRDT
+import Synchronization
 
-/// What the latest writes of each agent left, for clients that repeat one because its answer was lost.
+/// The results of each agent's latest writes, for a client that retries a write because the response was lost.
 ///
-/// Else only the journal knows it once others have written the key. A hub that was away is asked by all of its clients at once, and
-/// each answer from the journal takes a replay of the swarm.
-struct LatestWrites: Sendable {
+/// Once others have written the key, finding such a result takes a replay of the swarm. After a hub's restart, all of
+/// its clients retry at once. Only the swarm's machine changes it.
+final class LatestWrites: Sendable {
   private struct Write {
     let revision: Revision
     let answers: [Answer]
+    let bytes: Int
   }
 
-  /// An agent's clients may have so many under way together. Raising it costs up to ``valueBytes`` more for each agent.
+  /// The writes that an agent's clients may have in flight. Each costs up to ``valueBytes`` for each agent.
   private static let perAgent = 8
-  /// Those of so many agents, and of as many before them, are kept.
-  private static let agents = 256
-  /// Bytes of a value that is kept.
+  /// The largest value that is kept, in bytes of JSON.
   fileprivate static let valueBytes = 4 << 10
 
-  private var newer: [AgentID: [Write]] = [:]
-  private var older: [AgentID: [Write]] = [:]
+  private let writes = BudgetedCache<AgentID, [Write]>(generationBytes: 8 << 20, lifetime: .seconds(300))
+  private let horizon = Atomic<Revision>(0)
 
-  /// What a write left; nil: it is not kept.
+  /// Nil if the write's result is not kept.
   func answers(to agent: AgentID, at revision: Revision) -> [Answer]? {
-    (newer[agent] ?? older[agent])?.last { $0.revision == revision }?.answers
+    guard revision > horizon.load(ordering: .relaxed) else { return nil }
+    return writes[agent]?.last { $0.revision == revision }?.answers
   }
 
-  mutating func note(_ answers: [Answer], to agent: AgentID, at revision: Revision) {
-    // They may be much larger than the value, which alone was measured.
-    if case .value(let reading?)? = answers.first, reading.siblings != nil { return }
-    if newer[agent] == nil {
-      if newer.count == LatestWrites.agents { (older, newer) = (newer, [:]) }
-      newer[agent] = older.removeValue(forKey: agent)
+  func note(_ answers: [Answer], to agent: AgentID, at revision: Revision) {
+    var bytes = 2 * MemoryLayout<StateReading>.stride
+    if case .value(let reading?)? = answers.first {
+      // Siblings may be much larger than the value, which alone was measured.
+      guard reading.siblings == nil else { return }
+      bytes += DocumentCache.memory(ofJSON: reading.value.encodedSize)
     }
-    newer[agent, default: []].append(Write(revision: revision, answers: answers))
-    if newer[agent, default: []].count > LatestWrites.perAgent { newer[agent]?.removeFirst() }
+    var latest = writes[agent] ?? []
+    if latest.count == LatestWrites.perAgent { latest.removeFirst() }
+    latest.append(Write(revision: revision, answers: answers, bytes: bytes))
+    writes.store(latest, for: agent, bytes: latest.reduce(0) { $0 + $1.bytes })
   }
 
-  /// History before the horizon is nobody's any more.
-  mutating func forget(upTo horizon: Revision) {
-    func kept(_ writes: [Write]) -> [Write]? {
-      let kept = writes.filter { $0.revision > horizon }
-      return kept.isEmpty ? nil : kept
-    }
-    (newer, older) = (newer.compactMapValues(kept), older.compactMapValues(kept))
-  }
+  /// Stops returning the results of trimmed entries.
+  func forget(upTo horizon: Revision) { self.horizon.store(horizon, ordering: .relaxed) }
+
+  func removeAll() { writes.removeAll() }
 }
 
 extension LatestWrites {
   /// Applies what the journal has behind a state, and keeps what its writes left.
-  init(replaying journal: any Journal, in core: inout SwarmState, indexer: HistoryIndexer?) async throws(SwarmError) {
+  convenience init(replaying journal: any Journal, in core: inout SwarmState, indexer: HistoryIndexer?)
+    async throws(SwarmError)
+  {
+    self.init()
     indexer?.begin(after: core)
     while case let page = try await journal.page(after: core.revision), !page.isEmpty {
       for stored in page {

@@ -65,7 +65,7 @@ extension SwarmMachine {
     options.historyIndexer?.note(entry, applied, in: core)
     if case .journal(.resumed) = entry.command { (supervisedAt, contact.owesResumption) = (instant, false) }
     if core.remembered.isShared { volatileMemory.forget(keysWrittenBy: entry, applied) }
-    if case .journal(.trim) = entry.command { latestWrites.forget(upTo: core.horizon.revision) }
+    if case .journal(.trim) = entry.command { forgetTrimmedHistory() }
     publish(applied)
     serveCopies(after: entry, applied)
     let item = queue.takeWritten(entry)
@@ -127,6 +127,7 @@ extension SwarmMachine {
     (checkpointRevision, savedRevision) = (checkpoint, checkpoint)
     self.floor = max(self.floor, floor)
     (bytesSinceCheckpoint, isSaving) = (0, false)
+    forgetTrimmedHistory()
     for agent in health.watched where core.roster[agent] == nil { health.dismiss(agent) }
     admitAgents()
     trustHolders()

@@ -41,7 +41,7 @@ extension SwarmMachine {
       keys: state.state.liveKeys, chain: state.chain)
   }
 
-  /// A value at a past revision. It replays the journal only if the key has changed since.
+  /// A value at a past revision. It reads the history only if the key has changed since.
   private func value(of key: StateKey, at reference: RevisionReference) throws(SwarmError) -> OperationStep<Answer> {
     let revision = try resolve(reference)
     try requireKept(revision)
@@ -49,9 +49,11 @@ extension SwarmMachine {
     if let now = core.state.reading(of: key, agents: core.agents, cursor: cursor), now.revision <= revision {
       return .done(.value(now))
     }
-    return .find { journal async throws(SwarmError) in
-      let past = try await SwarmState.past(of: journal, at: revision)
-      return .value(past.state.reading(of: key, agents: past.agents, cursor: cursor))
+    let snapshot = snapshot(of: key)
+    let header = core.state.keys.slot(of: key).map { core.state.keys[$0].record.header }
+    return .find { [documentCache, indexer = options.historyIndexer] journal async throws(SwarmError) in
+      let past = PastKey(snapshot: snapshot, revision: revision, journal: journal, indexer: indexer)
+      return .value(try await past.reading(header: header, cache: documentCache))
     }
   }
 

@@ -105,7 +105,7 @@ package struct SwarmMachine: Sendable {
     epoch = core.epoch
     stalenessLimit = core.remembered.isShared ? options.stalenessLimit?.milliseconds : nil
     volatileMemory = VolatileMemory(limits: options.volatileMemory)
-    documentCache = DocumentCache()
+    documentCache = DocumentCache(shownValues: options.closedSwarmNotes?.notes(of: core.epoch))
     lastClaimableAt = core.revision
     health = HealthTracker(options.failureDetection, pauseLimit: options.pauseLimit)
   }

@@ -35,7 +35,7 @@ extension Swarm {
         let bytes = value.encodedSize
         // Each validation also compiles the schema.
         room.bytes -= bytes + schema.json.encodedSize
-        let violations = await MergeLane.run(bytes: bytes) { schema.violations(of: value) }
+        let violations = await MergeLane.run(for: epoch, bytes: bytes) { schema.violations(of: value) }
         guard !violations.isEmpty else { continue }
         change.misfitCount += 1
         guard change.misfits.count < Swarm.listedMisfits else { continue }

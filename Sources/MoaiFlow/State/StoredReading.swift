@@ -15,32 +15,43 @@ package enum StoredReading: Sendable {
     guard let checkpoint = try await journal.checkpoint(), try await journal.head() == checkpoint.revision else {
       return
     }
-    let found: StateReading?
+    let found = try await journal.reading(of: key, inCheckpoint: checkpoint.revision, at: checkpoint.revision)
+    // Another process may have replaced the checkpoint meanwhile.
+    if try await journal.checkpoint() == checkpoint { self = .known(found) }
+  }
+}
+
+extension Journal {
+  /// A key as a kept checkpoint has it.
+  ///
+  /// - Parameter revision: the revision of the result's cursor.
+  func reading(of key: StateKey, inCheckpoint checkpoint: Revision, at revision: Revision) async throws(JournalError)
+    -> StateReading?
+  {
     do {
-      var loader = CheckpointLoader(epoch: journal.epoch)
+      var loader = CheckpointLoader(epoch: epoch)
       var position: CheckpointRecord.Position?
       // The agents come first. How many there are is not known, and what follows them may be large.
-      var limit = 16
+      var limit = 4
       agents: while true {
-        let page = try await journal.checkpointRecords(of: checkpoint.revision, after: position, limit: limit)
+        let page = try await checkpointRecords(of: checkpoint, after: position, limit: limit)
         for record in page {
           guard record.position.table == CheckpointTable.agents else { break agents }
           try loader.take(record)
         }
         guard let last = page.last else { break }
-        (position, limit) = (last.position, 2 * limit)
+        position = last.position
+        limit = min(2 * limit, 64)
       }
       let place = CheckpointRecord.Position(table: CheckpointTable.keys, id: key.bytes)
-      let next = try await journal.checkpointRecords(of: checkpoint.revision, after: place.predecessor, limit: 1)
+      let next = try await checkpointRecords(of: checkpoint, after: place.predecessor, limit: 1)
       for record in next where record.position == place { try loader.take(record) }
-      found = loader.reading(of: key, at: checkpoint.revision)
+      return loader.reading(of: key, at: revision)
     } catch let error as JournalError {
       throw error
     } catch {
-      throw .corrupt(revision: checkpoint.revision, "its checkpoint cannot be read: \(error)")
+      throw .corrupt(revision: checkpoint, "its checkpoint cannot be read: \(error)")
     }
-    // Another process may have replaced the checkpoint meanwhile.
-    if try await journal.checkpoint() == checkpoint { self = .known(found) }
   }
 }
 

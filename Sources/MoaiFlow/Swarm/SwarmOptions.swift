@@ -56,6 +56,8 @@ public struct SwarmOptions: Sendable {
   package var historyIndexes: (any HistoryIndexStore)?
   /// The swarm's own indexer, which ``Swarm/open(_:in:createIfMissing:options:)`` sets.
   var historyIndexer: HistoryIndexer?
+  /// Set by a hub, which closes idle swarms and opens them again.
+  package var closedSwarmNotes: ClosedSwarmNotes?
   /// After a batch of many commands: how long the next one waits at most for their callers to write again; zero: it does not. For engines
   /// on which an append costs as much as many entries. Raising it makes whoever comes alone after a crowd wait longer.
   package var writersPatience = Duration.zero

@@ -3,7 +3,7 @@ import MoaiCRDT
 extension DocumentVersions {
   /// The part that a check of this path covers now, and its digest.
   func currentPart(at path: DocumentPath) async -> (part: CheckedPart, digest: UInt64) {
-    await MergeLane.run(bytes: snapshot.size) {
+    await MergeLane.run(for: epoch, bytes: snapshot.size) {
       let part = CheckedPart(path, in: currentValue())
       return (part, part.digest)
     }
@@ -19,7 +19,7 @@ extension DocumentVersions {
     case .digest(let digest): expected = digest
     case .base(let base):
       let seen = try await value(of: base)
-      expected = await MergeLane.run(bytes: snapshot.size) { CheckedPart(check.path, in: seen).digest }
+      expected = await MergeLane.run(for: epoch, bytes: snapshot.size) { CheckedPart(check.path, in: seen).digest }
     }
     guard await currentPart(at: check.path).digest == expected else {
       throw .refused(.document(.checkFailed(snapshot.key, check.path)))

@@ -53,12 +53,15 @@ extension Route {
 
   private static func merge(_ request: HubRequest, _ hub: HubContext) async throws -> HubResponse {
     let includesValue = try request.includesValue()
-    let body = try request.object()
-    let writes = [try WriteRequest(document: body, of: try request.stateKey())]
-    let author = try request.author(in: body)
-    let command = try request.command(
-      try body.optionalLease("lease").map { .task(.write($0, []), writes: writes) } ?? .write(writes),
-      by: author)
+    let (author, command) = try await request.parsing(at: hub) {
+      let body = try request.object()
+      let writes = [try WriteRequest(document: body, of: try request.stateKey())]
+      let author = try request.author(in: body)
+      let command = try request.command(
+        try body.optionalLease("lease").map { .task(.write($0, []), writes: writes) } ?? .write(writes),
+        by: author)
+      return (author, command)
+    }
     let swarm = try await hub.swarm(of: request)
     let aftermath =
       includesValue

@@ -127,9 +127,9 @@ struct StateWrite {
   /// Writes one key: the new version, and whom it overwrote; 201 if the key came into being. Where nothing was taken from
   /// nothing there is no version: its revision is 0, its value null.
   func perform(
-    _ parse: (WireObject) throws(WireError) -> WriteRequest
+    _ parse: @Sendable (WireObject) throws(WireError) -> WriteRequest
   ) async throws -> HubResponse {
-    let asked = try read(parse)
+    let asked = try await request.parsing(at: hub) { try read(parse) }
     let swarm = try await hub.swarm(of: request)
     let aftermath = try await performOne(asked.write, of: asked.author, in: swarm, under: asked.lease)
     // The author of a register's value knows it anyway.
@@ -171,15 +171,19 @@ struct StateWrite {
     return .json(["revision": .int(outcome.revision), "cursor": StateValue(cursor.description)])
   }
 
-  func batch() async throws -> HubResponse {
+  private func readBatch() throws -> (writes: [WriteRequest], author: Author, lease: LeaseToken?) {
     let body = try request.object()
     let author = try request.author(in: body)
     guard request.headers[.ifMatch] == nil, request.headers[.ifNoneMatch] == nil else {
       throw Problem(.badRequest, "malformed", "a batch cannot have an entity tag; give each write its if_revision")
     }
-    let writes = try body.writes()
+    return (try body.writes(), author, try body.optionalLease("lease"))
+  }
+
+  func batch() async throws -> HubResponse {
+    let (writes, author, lease) = try await request.parsing(at: hub) { try readBatch() }
     let swarm = try await hub.swarm(of: request)
-    let command = try await command(writes, of: author, in: swarm, under: try body.optionalLease("lease"))
+    let command = try await command(writes, of: author, in: swarm, under: lease)
     let outcome: Outcome
     do throws(SwarmError) { outcome = try await swarm.perform(command) } catch {
       // The swarm takes one write for the request itself.
@@ -325,7 +329,8 @@ extension StateReading {
       throw .invalid("/section", "applies to a text, not to \(part.value.kindName); give the text's path")
     }
     do {
-      let found = try await MergeLane.run(bytes: text.count) { () throws(TextSections.LookupFailure) in
+      let found = try await MergeLane.run(for: cursor.epoch, bytes: text.count) {
+        () throws(TextSections.LookupFailure) in
         try self.section(section, at: path)
       }
       return json(of: found, at: path)

@@ -1,8 +1,9 @@
 import MoaiFlow
 import NIOCore
-import Synchronization
 
 /// The newest events of a swarm as bytes, so that one is encoded once for all who watch the same keys.
+///
+/// A caller must have the event's changes already, so the cache cannot reveal trimmed history.
 final class EventCache: Sendable {
   private struct Name: Hashable {
     let epoch: Epoch
@@ -10,41 +11,15 @@ final class EventCache: Sendable {
     let prefix: String
   }
 
-  private struct Contents {
-    var events: [Name: ByteBuffer] = [:]
-    /// In the order in which they came; those before `head` have gone.
-    var order: [Name] = []
-    var head = 0
-    var bytes = 0
-
-    mutating func add(_ event: ByteBuffer, _ name: Name) {
-      guard events.updateValue(event, forKey: name) == nil else { return }
-      order.append(name)
-      bytes += event.readableBytes
-      while order.count - head > EventCache.limit || bytes > EventCache.byteLimit {
-        bytes -= events.removeValue(forKey: order[head])?.readableBytes ?? 0
-        head += 1
-      }
-      guard head > EventCache.limit else { return }
-      order.removeFirst(head)
-      head = 0
-    }
-  }
-
-  /// Events that are kept, and their bytes. Raising them lets watchers that lag further behind share.
-  private static let limit = 1_024
-  private static let byteLimit = 8 << 20
-
-  private let contents = Mutex(Contents())
-
-  init() {}
+  /// A larger cache lets watchers that lag further behind share.
+  private let events = BudgetedCache<Name, ByteBuffer>(generationBytes: 4 << 20, lifetime: .seconds(15))
 
   /// The event of an entry for those who watch a prefix.
   func event(of batch: ChangeBatch, at cursor: Cursor, _ filter: KeyFilter) -> ByteBuffer {
     let name = Name(epoch: cursor.epoch, revision: cursor.revision, prefix: filter.prefix)
-    if let known = contents.withLock({ $0.events[name] }) { return known }
+    if let known = events[name] { return known }
     let event = ServerSentEvent.buffer("change", id: cursor, batch.json)
-    contents.withLock { $0.add(event, name) }
+    events.store(event, for: name, bytes: event.capacity)
     return event
   }
 }

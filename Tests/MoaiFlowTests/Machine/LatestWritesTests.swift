@@ -50,7 +50,7 @@ import Testing
   @Test("busy agents push nothing of others out, and nothing is kept from before the horizon")
   func bounds() throws {
     let (alice, bob) = (try AgentID("alice"), try AgentID("bob"))
-    var writes = LatestWrites()
+    let writes = LatestWrites()
     writes.note([.value(nil)], to: alice, at: 1)
     for revision in 2...1_000 { writes.note([.value(nil)], to: bob, at: Revision(revision)) }
     #expect(writes.answers(to: alice, at: 1) == [.value(nil)])

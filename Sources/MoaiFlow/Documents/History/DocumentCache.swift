@@ -1,7 +1,6 @@
 import MoaiCRDT
-import Synchronization
 
-/// Recent versions and patches of this process's documents, so that a recent base needs no journal read.
+/// Recent versions and patches of one swarm's documents, so that a recent base needs no journal read.
 ///
 /// Its entries never change within an epoch.
 final class DocumentCache: Sendable {
@@ -11,43 +10,54 @@ final class DocumentCache: Sendable {
       case stored
       /// The value that the write at the revision sent.
       case sent
-      /// The patch of the write at the revision.
-      case link
     }
 
     let key: StateKey
     let revision: Revision
     let kind: Kind
+    /// For a revision at or before the horizon, that horizon. A reader whose snapshot is older than a trim then cannot
+    /// bring back a version that the trim has erased.
+    var horizon: Revision = 0
   }
 
-  private enum Item {
-    case value(StateValue)
-    case link(DocumentLink)
-  }
+  /// Raising it lets slower writers skip undoing patches, but keeps the memory of an idle swarm longer.
+  private static let lifetime = Duration.seconds(15)
 
-  /// Bytes of JSON in a generation. Raising it lets older bases of large documents skip undoing patches.
-  private static let generationBytes = 32 << 20
-  private static let overhead = 256
-
-  let shownValues = ShownValues()
+  let shownValues: ShownValues
   let validValues = ValidValues()
-  private let items = Mutex(GenerationalCache<Place, Item>(generationCost: DocumentCache.generationBytes))
+  // Separate caches keep a stream of large versions from evicting the patches that can rebuild them.
+  private let stored = BudgetedCache<Place, StateValue>(generationBytes: 64 << 20, lifetime: DocumentCache.lifetime)
+  private let sent = BudgetedCache<Place, StateValue>(generationBytes: 64 << 20, lifetime: DocumentCache.lifetime)
+  private let links = BudgetedCache<Place, DocumentLink>(generationBytes: 32 << 20, lifetime: DocumentCache.lifetime)
+  /// The versions that models have read. A model's next call can be minutes away.
+  private let retained = BudgetedCache<Place, StateValue>(generationBytes: 16 << 20, lifetime: .seconds(1_800))
+
+  init(shownValues: ShownValues? = nil) { self.shownValues = shownValues ?? ShownValues() }
+
+  /// Estimates the memory of a value. Parsed JSON takes one to five times its bytes, but a stored version shares its
+  /// unchanged parts with the next one.
+  static func memory(ofJSON bytes: Int, _ kind: Place.Kind = .stored) -> Int { bytes * (kind == .stored ? 2 : 4) }
 
   func value(at place: Place) -> StateValue? {
-    guard case .value(let value) = items.withLock({ $0[place] }) else { return .none }
-    return value
+    guard place.kind == .stored else { return sent[place] }
+    return stored[place] ?? retained[place]
   }
 
   func link(of key: StateKey, at revision: Revision) -> DocumentLink? {
-    let place = Place(key: key, revision: revision, kind: .link)
-    guard case .link(let link) = items.withLock({ $0[place] }) else { return nil }
-    return link
+    links[Place(key: key, revision: revision, kind: .stored)]
   }
 
-  func note(_ value: StateValue, at place: Place, bytes: Int) { add(.value(value), at: place, bytes: bytes) }
+  func note(_ value: StateValue, at place: Place, bytes: Int) {
+    (place.kind == .stored ? stored : sent).store(value, for: place, bytes: Self.memory(ofJSON: bytes, place.kind))
+  }
+
+  func retain(_ value: StateValue, at place: Place, bytes: Int) {
+    retained.store(value, for: place, bytes: Self.memory(ofJSON: bytes))
+  }
 
   func note(_ link: DocumentLink, of key: StateKey) {
-    add(.link(link), at: Place(key: key, revision: link.revision, kind: .link), bytes: link.approximateSize)
+    let bytes = 2 * MemoryLayout<DocumentLink>.stride + Self.memory(ofJSON: link.approximateSize)
+    links.store(link, for: Place(key: key, revision: link.revision, kind: .stored), bytes: bytes)
   }
 
   /// Notes what an entry of this process wrote.
@@ -64,8 +74,10 @@ final class DocumentCache: Sendable {
     }
   }
 
-  private func add(_ item: Item, at place: Place, bytes: Int) {
-    // The dropped generation is freed outside the lock.
-    _ = items.withLock { $0.store(item, for: place, cost: bytes + DocumentCache.overhead) }
+  /// Drops all values and patches. ``shownValues`` has only revisions, and stays.
+  func removeContent() {
+    for values in [stored, sent, retained] { values.removeAll() }
+    links.removeAll()
+    validValues.removeAll()
   }
 }

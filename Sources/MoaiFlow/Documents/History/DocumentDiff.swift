@@ -63,8 +63,9 @@ extension Swarm {
   /// - Returns: its base, or nil unless the key is a document at this revision.
   package func retainVersion(of key: StateKey, at revision: Revision) -> DocumentBase? {
     let snapshot = step { $0.snapshot(of: key) }
-    guard snapshot.revision == revision, canMerge(key), let value = versionsWithoutReplay(of: snapshot).currentValue()
-    else { return nil }
+    let versions = versionsWithoutReplay(of: snapshot)
+    guard snapshot.revision == revision, canMerge(key), let value = versions.currentValue() else { return nil }
+    documentCache.retain(value, at: versions.place(revision), bytes: snapshot.size)
     let hash = DocumentBase.Token.hash(of: value, in: key)
     return DocumentBase(.token(.init(isSent: false, revision: revision, hash: hash, scope: nil)))
   }
@@ -105,7 +106,7 @@ extension DocumentVersions {
       earlierAuthor: history.earliest == record.header.createdAt ? creator : nil, first: first,
       afterPlainWrites: afterPlainWrites, runs: runs)
     let key = snapshot.key
-    return await MergeLane.run(bytes: snapshot.size * (1 + runs.count)) {
+    return await MergeLane.run(for: epoch, bytes: snapshot.size * (1 + runs.count)) {
       guard let result = work.run() else { return nil }
       let token = DocumentBase.Token(
         isSent: false, revision: end, hash: DocumentBase.Token.hash(of: result.value, in: key),

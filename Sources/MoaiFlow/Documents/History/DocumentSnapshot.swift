@@ -33,7 +33,3 @@ extension SwarmMachine {
       horizon: horizon, unchangedWrites: core.unchangedWrites[key])
   }
 }
-
-extension Swarm {
-  func snapshot(of key: StateKey) -> DocumentSnapshot { machine.snapshot(of: key) }
-}

@@ -64,7 +64,7 @@ extension DocumentLink {
 /// Rebuilds earlier versions of one key by undoing its own patches (rule §4.15).
 ///
 /// Each patch names the key's previous revision, so the cost depends on the key's changes and not on the swarm's. A
-/// plain write has no such link. Going back across one uses the key's recent changes, or else a replay of the swarm.
+/// plain write has no such link. Going back across one uses the key's recent changes, or else ``PastKey``.
 struct DocumentVersions: Sendable {
   /// The patches that are held before they are undone. Up to then, a cached version can still save the work.
   private static let pendingLimit = 256
@@ -72,10 +72,14 @@ struct DocumentVersions: Sendable {
   let snapshot: DocumentSnapshot
   let journal: any Journal
   let cache: DocumentCache
-  let replay: @Sendable (Revision) async throws(SwarmError) -> SwarmState
+  /// Finds a value that the key's patches and recent changes do not give.
+  let past: @Sendable (Revision) async throws(SwarmError) -> StateValue?
+
+  var epoch: Epoch { journal.epoch }
 
   func place(_ revision: Revision, _ kind: DocumentCache.Place.Kind = .stored) -> DocumentCache.Place {
-    DocumentCache.Place(key: snapshot.key, revision: revision, kind: kind)
+    DocumentCache.Place(
+      key: snapshot.key, revision: revision, kind: kind, horizon: revision > snapshot.horizon ? 0 : snapshot.horizon)
   }
 
   /// The value in the snapshot. It is cached, because it is about to become the base of other writers.
@@ -129,9 +133,7 @@ struct DocumentVersions: Sendable {
     guard revision >= snapshot.horizon else {
       throw DocumentVersions.staleBase("history is trimmed to revision \(snapshot.horizon)")
     }
-    let past = try await replay(revision)
-    return past.state.reading(of: snapshot.key, agents: past.agents, cursor: Cursor(epoch: past.epoch, revision: 0))?
-      .value
+    return try await past(revision)
   }
 
   /// Nil if the entry is behind the horizon.
@@ -152,6 +154,15 @@ struct DocumentVersions: Sendable {
 
   static func staleBase(_ reason: String) -> SwarmError {
     .trimmed("the base cannot be used, because \(reason); read the key again, and use its base")
+  }
+}
+
+extension DocumentVersions {
+  /// For a caller that has a cheaper way than reading the swarm's past.
+  init(withoutPastOf snapshot: DocumentSnapshot, journal: any Journal, cache: DocumentCache) {
+    self.init(snapshot: snapshot, journal: journal, cache: cache) { _ throws(SwarmError) in
+      throw DocumentVersions.staleBase("the key was not written as a document since")
+    }
   }
 }
 

@@ -1,5 +1,4 @@
 import MoaiCRDT
-import Synchronization
 
 /// The revisions of keys whose whole value this process has recently sent to an agent (rule §4.15).
 ///
@@ -19,26 +18,21 @@ package final class ShownValues: Sendable {
     let occasion: Occasion
   }
 
-  /// The notes in each of two generations. Raising it lets agents of a busy hub wait longer before their next write.
-  private static let limit = 16_384
+  /// A generation has 16,384 notes. Raising that lets the agents of a busy swarm wait longer before their next write.
+  private let notes = BudgetedCache<Note, Void>(generationBytes: 3 << 20, lifetime: .seconds(24 * 3_600))
 
-  private let notes = Mutex(GenerationalCache<Note, Void>(generationCost: ShownValues.limit))
+  var isEmpty: Bool { notes.bytes == 0 }
 
   /// - Parameter revisions: the key's revision and the response's cursor, because either can become a base.
   package func note(_ key: StateKey, at revisions: ClosedRange<Revision>, to agent: AgentID, on occasion: Occasion) {
-    notes.withLock { notes in
-      notes.store((), for: Note(key: key, agent: agent, revision: revisions.lowerBound, occasion: occasion))
-      guard revisions.count > 1 else { return }
-      notes.store((), for: Note(key: key, agent: agent, revision: revisions.upperBound, occasion: occasion))
-    }
+    notes.store((), for: Note(key: key, agent: agent, revision: revisions.lowerBound, occasion: occasion), bytes: 0)
+    guard revisions.count > 1 else { return }
+    notes.store((), for: Note(key: key, agent: agent, revision: revisions.upperBound, occasion: occasion), bytes: 0)
   }
 
   func contains(_ key: StateKey, at revision: Revision, to agent: AgentID, on occasion: Occasion) -> Bool {
-    let note = Note(key: key, agent: agent, revision: revision, occasion: occasion)
-    return notes.withLock { $0[note] != nil }
+    notes[Note(key: key, agent: agent, revision: revision, occasion: occasion)] != nil
   }
-}
 
-extension Swarm {
-  package nonisolated var shownValues: ShownValues { documentCache.shownValues }
+  func removeAll() { notes.removeAll() }
 }

@@ -48,7 +48,7 @@ extension Swarm {
       let value = versions.currentValue(), let base = try await versions.ambiguity(of: value, at: revision, for: author)
     else { return [] }
     let written = change(value)
-    return await MergeLane.run(bytes: snapshot.size) {
+    return await MergeLane.run(for: epoch, bytes: snapshot.size) {
       DocumentPatch(from: written, to: base.restoringUnseenParts(in: written)).changes.map(\.place)
     }
   }

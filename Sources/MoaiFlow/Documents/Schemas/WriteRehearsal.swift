@@ -68,10 +68,10 @@ struct WriteRehearsal: Sendable {
     }
   }
 
-  func run(_ valid: ValidValues = ValidValues()) async -> Result {
+  func run(_ valid: ValidValues) async -> Result {
     var result = Result()
     do {
-      result.effects = try await MergeLane.run(bytes: size) { () throws(StateRefusal) in try effects() }
+      result.effects = try await MergeLane.run(for: epoch, bytes: size) { () throws(StateRefusal) in try effects() }
     } catch {
       result.refusal = error
     }
@@ -79,7 +79,7 @@ struct WriteRehearsal: Sendable {
       guard let value = effect.after, let policy = settings.policy(for: effect.key) else { continue }
       var violations: [SchemaViolation] = []
       if result.refusal == nil, let schema = policy.schema {
-        violations = await MergeLane.run(bytes: effect.bytes) {
+        violations = await MergeLane.run(for: epoch, bytes: effect.bytes) {
           schema.violations(
             of: value, besideValid: valid.value(of: effect.key, meeting: schema), bytes: effect.bytes,
             replacing: { effect.before?.view(agents) })
@@ -91,7 +91,7 @@ struct WriteRehearsal: Sendable {
       }
       if !violations.isEmpty { result.refusal = .schemaViolation(effect.key, violations) }
       guard result.refusal == nil, policy.merge.hasKeyedLists else { continue }
-      result.duplicate = await MergeLane.run(bytes: effect.bytes) {
+      result.duplicate = await MergeLane.run(for: epoch, bytes: effect.bytes) {
         policy.merge.repeatedKey(in: value, replacing: effect.before?.view(agents)).map {
           .schemaViolation(effect.key, [$0])
         }

@@ -50,7 +50,8 @@ struct DocumentPlanner: Sendable {
       let base = try await base(of: document, versions, stored: stored)
       let bytes = max(versions.snapshot.size, document.size)
       func evaluate(seeing sight: DocumentSight) async throws(SwarmError) -> DocumentEvaluation {
-        try await MergeLane.run(bytes: bytes) { [job, rules = versions.snapshot.rules] () throws(SwarmError) in
+        try await MergeLane.run(for: versions.epoch, bytes: bytes) {
+          [job, rules = versions.snapshot.rules] () throws(SwarmError) in
           try document.evaluate(
             on: stored, of: write.key, seeing: sight, rules: rules, choices: job.choices, field: field)
         }
@@ -58,7 +59,7 @@ struct DocumentPlanner: Sendable {
       var sight = base.sight
       if case .failure(.contested)? = placement { sight.run?.start = .contested }
       if let ambiguity = base.ambiguity {
-        let isSafe = try await MergeLane.run(bytes: bytes) { () throws(SwarmError) in
+        let isSafe = try await MergeLane.run(for: versions.epoch, bytes: bytes) { () throws(SwarmError) in
           guard document.dependsOnBase else { return true }
           let written = try document.applied(to: ambiguity.value, field: field)
           return ambiguity.restoringUnseenParts(in: written) == written
@@ -82,7 +83,8 @@ struct DocumentPlanner: Sendable {
         conflictCount += repeated.count
       }
       guard conflictCount == 0 else { continue }
-      var patch = try await MergeLane.run(bytes: bytes) { [evaluation] () throws(SwarmError) -> PatchWrite in
+      var patch = try await MergeLane.run(for: versions.epoch, bytes: bytes) {
+        [evaluation] () throws(SwarmError) -> PatchWrite in
         try self.patch(for: write, evaluation, stored: stored, base, versions.snapshot, field: field)
       }
       patch.report.duplicates = evaluation.duplicates.map(authors.naming)
@@ -200,7 +202,7 @@ struct DocumentPlanner: Sendable {
         key: write.key, PatchWrite(type: snapshot.type ?? .register, patch: .unchanged), at: snapshot.revision)
     }
     let size = versions.values.reduce(0) { $0 + $1.snapshot.size }
-    var refusal = await MergeLane.run(bytes: size) { [job, fits, versions] in
+    var refusal = await MergeLane.run(for: versions.first?.value.epoch, bytes: size) { [job, fits, versions] in
       let summary = conflicts.prefix(DocumentResult.conflictLimit).map(\.shortened)
       var refusal = RecordedConflict(checks: checks, conflicts: summary, count: count, copyEdit: job.terms.copyEdit)
       var room = ConflictTable.recordByteLimit

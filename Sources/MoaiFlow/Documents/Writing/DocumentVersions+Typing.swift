@@ -39,7 +39,7 @@ extension DocumentVersions {
       }
     }
     guard steps.count == 1, let splice = steps[0].splice, splice.old != splice.new else {
-      return await MergeLane.run(bytes: snapshot.size) { [steps] in
+      return await MergeLane.run(for: epoch, bytes: snapshot.size) { [steps] in
         guard let value = try? steps.applied(to: stored) else { return .failure(.unknown) }
         return .success(PatchWrite(type: type, patch: DocumentPatch(from: stored, to: value).compacted(on: stored)))
       }
@@ -88,7 +88,7 @@ extension DocumentVersions {
   > {
     guard let base = run.base, let links = try await links(after: base.revision) else { return .failure(.unknown) }
     let rules = snapshot.rules.adding(run.sight.rules)
-    return await MergeLane.run(bytes: snapshot.size) {
+    return await MergeLane.run(for: epoch, bytes: snapshot.size) {
       var moved = MovedRun(own: run.steps, foreign: base.missed, value: try? base.missed.applied(to: run.sight.value))
       for link in links where link.revision <= last {
         guard let steps = link.write?.exactSteps(advancing: &moved.value, rules: rules) else {

@@ -29,7 +29,7 @@ package struct MergeRequest: Sendable {
     try base?.checkAsDocument(field: "/base")
     try stored.checkAsDocument(field: "/stored")
     try written.checkAsDocument(field: "/written")
-    return await MergeLane.run(bytes: max(base?.encodedSize ?? 0, stored.encodedSize, written.encodedSize)) {
+    return await MergeLane.run(for: nil, bytes: max(base?.encodedSize ?? 0, stored.encodedSize, written.encodedSize)) {
       merge.merge(base: base, stored: stored, written: written, rules: rules ?? MergeRules(), format: format ?? .text)
     }
   }

@@ -18,8 +18,12 @@ extension Swarm {
   nonisolated func perform(
     _ job: DocumentJob, for request: Request, id: CommandID, readsBack: Bool
   ) async throws(SwarmError) -> Aftermath {
-    try job.check(valueBytes: await writtenValueBytes)
-    let command = SubmittedCommand(request: request, id: id, hash: request.hash())
+    let valueBytes = await writtenValueBytes
+    let bytes = job.writes.reduce(0) { $0 + ($1.document?.size ?? 0) }
+    let command = try await MergeLane.run(for: epoch, bytes: bytes) { () throws(SwarmError) in
+      try job.check(valueBytes: valueBytes)
+      return SubmittedCommand(request: request, id: id, hash: request.hash())
+    }
     do throws(SwarmError) {
       return try await inTurn(at: job.keys) { () throws(SwarmError) in
         try await merge(job, for: command, readsBack: readsBack)
@@ -88,9 +92,13 @@ extension Swarm {
     return plan
   }
 
+  package nonisolated var shownValues: ShownValues { documentCache.shownValues }
+
+  func snapshot(of key: StateKey) -> DocumentSnapshot { machine.snapshot(of: key) }
+
   nonisolated func versions(of snapshot: DocumentSnapshot) -> DocumentVersions {
     DocumentVersions(snapshot: snapshot, journal: journal, cache: documentCache) { revision throws(SwarmError) in
-      try await self.replay(to: revision)
+      try await self.pastValue(of: snapshot, at: revision)
     }
   }
 
@@ -103,10 +111,12 @@ extension Swarm {
     step { $0.answer(to: id, by: author, after: error) }
   }
 
-  private func replay(to revision: Revision) async throws(SwarmError) -> SwarmState {
+  private func pastValue(of snapshot: DocumentSnapshot, at revision: Revision) async throws(SwarmError) -> StateValue? {
     try await commandReplays.enter()
     defer { commandReplays.leave() }
-    return try await SwarmState.past(of: ReplayableJournal(entries: journal, limits: options.tableLimits), at: revision)
+    let past = ReplayableJournal(entries: journal, limits: options.tableLimits)
+    return try await PastKey(snapshot: snapshot, revision: revision, journal: past, indexer: options.historyIndexer)
+      .value()
   }
 
   /// Runs `body` after this process's earlier writers of the keys, so that n writers cost n merges.

@@ -82,9 +82,9 @@ final class KeyDelta: Sendable {
     self.init(.deferred(compare), bytes: bytes)
   }
 
-  func steps() async -> Steps {
+  func steps(in epoch: Epoch) async -> Steps {
     if case .computed(let steps) = state.withLock({ $0 }) { return steps }
-    return await MergeLane.run(bytes: bytes) {
+    return await MergeLane.run(for: epoch, bytes: bytes) {
       switch state.withLock({ $0 }) {
       case .computed(let steps): return steps
       case .deferred(let compute):

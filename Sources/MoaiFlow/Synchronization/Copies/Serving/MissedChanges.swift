@@ -19,13 +19,13 @@ struct MissedChanges: Sendable {
       update.patch = DocumentPatch.steps(from: .none, to: value)
       return
     }
-    let steps = await KeyDelta(from: old, to: value, bytes: snapshot.size, form: form).steps()
+    let steps = await KeyDelta(from: old, to: value, bytes: snapshot.size, form: form).steps(in: versions.epoch)
     update.patch = steps.patch
     guard form.version == .textSteps, steps.patch.contains(where: { $0.old?.text != nil && $0.new?.text != nil }) else {
       return
     }
     let links = try? await versions.links(after: since)
-    let entries = await MergeLane.run(bytes: snapshot.size) { [copy = update.copies.first] in
+    let entries = await MergeLane.run(for: versions.epoch, bytes: snapshot.size) { [copy = update.copies.first] in
       links.flatMap { self.parts(of: $0, from: old, for: copy) }
     }
     let parts = entries ?? steps.exact.map { [CopyUpdate.Part(patch: $0, decided: update.decided)] } ?? []

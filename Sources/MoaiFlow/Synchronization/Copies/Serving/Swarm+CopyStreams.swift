@@ -44,7 +44,7 @@ package struct CopyFeed: Sendable {
     switch news {
     case .sync(let request, let copies): return .sync(request, copies)
     case .update(var update, let delta):
-      let steps = await delta?.steps()
+      let steps = await delta?.steps(in: swarm.epoch)
       update.patch = steps?.patch ?? []
       // The author of an edit has its exact steps already.
       if let exact = steps?.exact, update.decided == nil { update.parts = [CopyUpdate.Part(patch: exact)] }
@@ -133,9 +133,7 @@ extension Swarm {
 
   /// Replaying the swarm costs more than sending the whole value, which a copy can always do.
   nonisolated func versionsWithoutReplay(of snapshot: DocumentSnapshot) -> DocumentVersions {
-    DocumentVersions(snapshot: snapshot, journal: journal, cache: documentCache) { _ throws(SwarmError) in
-      throw DocumentVersions.staleBase("the key was not written as a document since")
-    }
+    DocumentVersions(withoutPastOf: snapshot, journal: journal, cache: documentCache)
   }
 }
 

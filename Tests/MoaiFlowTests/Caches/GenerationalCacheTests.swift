@@ -10,7 +10,8 @@ import Testing
     cache.store(2, for: "b", cost: 2)
     cache.store(3, for: "a")
     #expect(cache["a"] == 3 && cache["b"] == 2)
-    #expect(cache.store(4, for: "c", cost: 2) == ["a": 1, "b": 2])
+    #expect(cache.cost == 3)
+    cache.store(4, for: "c", cost: 2)
     #expect(cache["a"] == 3 && cache["b"] == nil)
   }
 

@@ -1,0 +1,80 @@
+import Synchronization
+
+/// One limit on the memory of many caches, which share no entries.
+///
+/// Over the limit, the largest caches lose their oldest entries. A busy swarm therefore does not empty the small caches
+/// of the others. All sizes are estimates, because the versions of a document share their unchanged parts.
+package final class CacheBudget: Sendable {
+  protocol Member: AnyObject, Sendable {
+    var bytes: Int { get }
+    func startGeneration()
+    func removeIdle(now: Int64)
+    func removeAll()
+  }
+
+  private struct WeakMember: Sendable {
+    weak var cache: (any Member)?
+  }
+
+  /// The budget of all swarms in this process. A higher limit lets more bases of documents skip the journal.
+  package static let shared = CacheBudget(bytes: 128 << 20)
+
+  /// Two rounds halve the largest cache, so only concurrent stores can use up so many.
+  private static let evictionRounds = 128
+
+  private let limitBytes: Atomic<Int>
+  private let usedBytes = Atomic(0)
+  /// The hubs of one process can have different clocks, so only the latest time counts.
+  private let latestTime = Atomic(Int64.min)
+  /// Only the caches that have entries. A cache takes this lock inside its own, so never call a cache under it.
+  private let members = Mutex<[ObjectIdentifier: WeakMember]>([:])
+  /// Makes other writers wait for an eviction instead of repeating it.
+  private let eviction = Mutex(())
+
+  init(bytes: Int) { limitBytes = Atomic(bytes) }
+
+  /// The size of all entries.
+  package var bytes: Int { usedBytes.load(ordering: .relaxed) }
+  var limit: Int { limitBytes.load(ordering: .relaxed) }
+
+  /// A lower limit takes effect before this returns.
+  package func setLimit(bytes: Int) {
+    limitBytes.store(max(0, bytes), ordering: .relaxed)
+    enforceLimit()
+  }
+
+  package func removeAll() {
+    for cache in caches { cache.removeAll() }
+  }
+
+  /// Drops the entries that have been unused for their cache's lifetime. Call it about once a second.
+  ///
+  /// - Parameter now: a monotonic time in milliseconds.
+  package func removeIdle(now: Int64) {
+    let latest = latestTime.max(now, ordering: .relaxed).newValue
+    for cache in caches { cache.removeIdle(now: latest) }
+  }
+
+  private var caches: [any Member] { members.withLock { $0 }.values.compactMap(\.cache) }
+
+  // MARK: For caches
+
+  func add(_ cache: any Member) { members.withLock { $0[ObjectIdentifier(cache)] = WeakMember(cache: cache) } }
+
+  func remove(_ cache: ObjectIdentifier) { members.withLock { $0[cache] = nil } }
+
+  func charge(_ bytes: Int) { usedBytes.add(bytes, ordering: .relaxed) }
+
+  /// Evicts down to three quarters of the limit, so that one pass over the caches pays for many stores.
+  func enforceLimit() {
+    guard bytes > limit else { return }
+    eviction.withLock { _ in
+      guard bytes > limit else { return }
+      let target = limit / 4 * 3
+      for _ in 0..<CacheBudget.evictionRounds where bytes > target {
+        let sizes = caches.map { (cache: $0, bytes: $0.bytes) }.sorted { $0.bytes > $1.bytes }
+        for size in sizes where size.bytes > sizes[0].bytes / 2 && bytes > target { size.cache.startGeneration() }
+      }
+    }
+  }
+}
