@@ -37,45 +37,8 @@ public struct KeptWritePage: Sendable, Hashable {
   ) { KeptWritePage(writes: $0, next: $1) }
 }
 
-extension StateAccess {
-  /// Lists the refused writes that wait to be settled, newest first.
-  public func conflicts(
-    of key: String? = nil, limit: Int = 100, before: Revision? = nil
-  ) async throws(SwarmError) -> KeptWritePage {
-    let name = try key.map { key throws(SwarmError) in try StateKey(checking: key) }
-    let query = [("state_key", key), ("limit", "\(limit)"), ("before", before.map { "\($0)" })]
-    return try await connection.run(
-      .read(.get("conflicts", query: query), as: KeptWritePage.form) { swarm throws(SwarmError) in
-        let limit = try Swarm.checked(limit)
-        let table = swarm.core.conflicts
-        let found = table.order.reversed().lazy.compactMap { id -> KeptWrite? in
-          guard id < before ?? .max, let record = table[id], name.map(record.keys.contains) ?? true else { return nil }
-          return KeptWrite(id, record, request: nil)
-        }
-        let page = Array(found.prefix(limit + 1))
-        return KeptWritePage(writes: Array(page.prefix(limit)), next: page.count > limit ? page[limit - 1].id : nil)
-      })
-  }
-
-  /// Returns one refused write in full, or nil if it is not kept.
-  public func conflict(_ id: Revision) async throws(SwarmError) -> KeptWrite? {
-    let operation = SwarmOperation<KeptWrite?>(
-      runLocally: { swarm throws(SwarmError) in
-        guard let record = try await swarm.keptRecord(id) else { return nil }
-        do throws(SwarmError) { return KeptWrite(id, record, request: try await swarm.request(in: record)) } catch {
-          guard case .trimmed = error else { throw error }
-          var request = try record.decodedRequest()
-          request.writes = []
-          return KeptWrite(id, record, request: request)
-        }
-      }, request: { .get("conflicts", "\(id)") }, decode: { .init(value: try KeptWrite.form.read($0)) }, timeout: .zero,
-      isCancellable: false)
-    return try await connection.run(operation.nilIfNotFound())
-  }
-}
-
 extension KeptWrite {
-  fileprivate init(_ id: Revision, _ record: ConflictTable.Record, request: KeptRequest?) {
+  init(_ id: Revision, _ record: ConflictTable.Record, request: KeptRequest?) {
     self.init(
       id: id, agent: record.author, refusedAt: record.time, keys: record.keys,
       conflicts: request?.conflicts ?? record.conflicts, conflictCount: record.conflictCount,
@@ -88,16 +51,5 @@ extension ConflictTable.Record {
     do { return try KeptRequest(decoding: request) } catch {
       throw .engine(.failed("the kept write cannot be read: \(error)"))
     }
-  }
-}
-
-extension Swarm {
-  /// If this hub does not have the record, it catches up with the other hubs and looks again.
-  nonisolated func keptRecord(_ id: Revision) async throws(SwarmError) -> ConflictTable.Record? {
-    let read = ReadOperation { swarm throws(SwarmError) in
-      guard let record = swarm.core.conflicts[id] else { throw .refused(.document(.unknownConflict(id))) }
-      return record
-    }
-    do throws(SwarmError) { return try await drive(read) } catch .refused { return nil }
   }
 }
