@@ -6,6 +6,7 @@ import Synchronization
 public final class ClusterJournal: Journal {
   public let epoch: Epoch
   public let pastEpochs: [PastEpoch]
+  public let createdAt: Int64?
 
   private let swarm: SwarmName
   private let store: any BlobStore
@@ -25,6 +26,7 @@ public final class ClusterJournal: Journal {
   init(_ store: any BlobStore, _ source: ClusterSource, _ swarm: SwarmName, _ record: SwarmRecord) {
     (self.store, self.source, self.swarm) = (store, source, swarm)
     (epoch, pastEpochs) = (record.epoch, record.pastEpochs)
+    createdAt = record.createdAt
     seen = Mutex(record)
     tail = FrameTail(store, swarm, epoch, marks: record.places)
     writer = FrameWriter(store, swarm, epoch, tail: tail, name: source.random())

@@ -6,6 +6,7 @@ struct SwarmRow: Sendable {
   let id: Int64
   let name: SwarmName
   let epoch: Epoch
+  var createdAt: Int64?
 }
 
 /// The end of a swarm's log: what the next entry follows on.

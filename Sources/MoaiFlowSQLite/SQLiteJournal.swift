@@ -17,6 +17,7 @@ public final class SQLiteJournal: Journal {
   }
 
   public var epoch: Epoch { swarm.epoch }
+  public var createdAt: Int64? { swarm.createdAt }
   public var isReadOnly: Bool { file.isReadOnly }
 
   public func append(_ entries: [[UInt8]]) async throws(JournalError) -> Appended {

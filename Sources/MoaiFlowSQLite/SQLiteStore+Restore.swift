@@ -14,12 +14,12 @@ extension SQLiteStore {
   ) async throws(JournalError) -> any Journal {
     let order = try RestoreOrder(checkpoint: checkpoint?.header)
     let draft = try await file.writer().change {
-      [newEpoch = sources.newEpoch, floor = checkpoint?.header] transaction in
+      [newEpoch = sources.newEpoch, now = sources.now, floor = checkpoint?.header] transaction in
       try SwarmRows.requireFree(swarm, in: transaction.db)
       let draft = try SwarmRows.draft(swarm, floor: floor?.revision ?? 0, newEpoch: newEpoch, in: transaction.db)
       if let floor { try CheckpointRows.replace(CheckpointRows.Head(header: floor), of: draft, in: transaction.db) }
       try PastEpochRows.insert(past, of: draft, in: transaction.db)
-      return draft
+      return try CreationRows.insert(now(), of: draft, in: transaction.db)
     }
     do {
       try await fill(draft, checkpoint: checkpoint, entries: entries, order: order)

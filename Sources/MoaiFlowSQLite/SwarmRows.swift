@@ -30,10 +30,11 @@ enum SwarmRows {
       found = (swarm, UInt64(bitPattern: row.int64(4)) == checksum(of: swarm, horizon: horizon))
       return false
     }
-    guard let found else { throw JournalError.noSuchSwarm(name) }
+    guard var found else { throw JournalError.noSuchSwarm(name) }
     guard found.isIntact, (1...Place.largestSwarm).contains(found.row.id) else {
       throw JournalError.damaged("\(path): the row of swarm \"\(name)\" does not match its checksum")
     }
+    found.row.createdAt = try CreationRows.time(of: found.row, in: db)
     return found.row
   }
 
@@ -124,6 +125,7 @@ enum SwarmRows {
 
   private static func discard(id: Int64, in db: Database) throws {
     try db.execute(sql: "INSERT OR IGNORE INTO discarded (swarm) VALUES (?)", arguments: [id])
+    try CreationRows.remove(ofSwarm: id, in: db)
     try db.execute(sql: "DELETE FROM swarm WHERE id = ?", arguments: [id])
   }
 

@@ -60,7 +60,7 @@ import Testing
     "crash", "child-writer", "where", "init", "doctor", "hook", "guard", "open", "move", "run", "land",
     "attempts list", "attempts show", "attempts restore", "attempts prune", "demo run", "stop", "notify", "revert",
     "runs list", "runs show", "runs log", "runs send", "runs stop", "runs retry", "runs report", "runs saved",
-    "runs restore", "runs prune", "merge", "state edit",
+    "runs restore", "runs prune", "merge", "state edit", "token trust",
   ]
 
   private let folder: TemporaryFolder

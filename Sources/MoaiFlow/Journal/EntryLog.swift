@@ -9,6 +9,11 @@ public protocol EntryLog: Sendable {
   /// The epochs that it had before, in their order; none for a swarm that was never restored.
   var pastEpochs: [PastEpoch] { get }
 
+  /// When the swarm was created or imported, in milliseconds since 1970. Nil if the engine has no record of that.
+  ///
+  /// A hub rejects signed tokens that were issued earlier, because they were meant for another swarm of this name.
+  var createdAt: Int64? { get }
+
   /// Appends entries in order and returns when they are durable.
   ///
   /// Each entry is atomic. The batch may be cut to a prefix of at least one entry: `Appended.count` says how many are
@@ -96,6 +101,8 @@ extension EntryLog {
   public func refusal(ofBytes count: Int) -> JournalError? { nil }
 
   public var pastEpochs: [PastEpoch] { [] }
+
+  public var createdAt: Int64? { nil }
 }
 
 /// What processes tell each other that write one log, beside its entries. It is not stored, and may be lost.

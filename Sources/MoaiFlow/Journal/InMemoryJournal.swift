@@ -15,6 +15,7 @@ public final class InMemoryJournal: Journal {
 
   public var epoch: Epoch { log.epoch }
   public var pastEpochs: [PastEpoch] { log.pastEpochs }
+  public var createdAt: Int64? { log.createdAt }
 
   public func append(_ entries: [[UInt8]]) async throws(JournalError) -> Appended {
     guard !entries.isEmpty else { throw .invalid("an append must contain at least one entry") }
@@ -184,6 +185,7 @@ final class InMemoryLog: Sendable {
   let swarm: SwarmName
   let epoch: Epoch
   let pastEpochs: [PastEpoch]
+  let createdAt: Int64?
   let content: Mutex<Content>
   /// Rings whenever there is something new to see.
   let bell = Bell()
@@ -192,8 +194,9 @@ final class InMemoryLog: Sendable {
 
   init(
     swarm: SwarmName, epoch: Epoch, floor: InMemoryCheckpoint? = nil, entries: [JournalEntry] = [],
-    after past: [PastEpoch] = []
+    after past: [PastEpoch] = [], createdAt: Int64? = nil
   ) {
+    self.createdAt = createdAt
     self.swarm = swarm
     pastEpochs = past
     self.epoch = epoch

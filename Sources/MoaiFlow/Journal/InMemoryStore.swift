@@ -88,7 +88,8 @@ public final class InMemoryStore: JournalStore, SwarmSharingStore {
     }
     let entries = try await entries.all()
     try order.take(entries)
-    let log = InMemoryLog(swarm: swarm, epoch: source.newEpoch(), floor: floor, entries: entries, after: past)
+    let log = InMemoryLog(
+      swarm: swarm, epoch: source.newEpoch(), floor: floor, entries: entries, after: past, createdAt: source.now())
     try swarmLogs.byName.withLock { (logs: inout [SwarmName: InMemoryLog]) throws(JournalError) in
       guard logs[swarm] == nil else { throw .alreadyExists(swarm) }
       logs[swarm] = log

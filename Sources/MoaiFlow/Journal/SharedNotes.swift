@@ -8,11 +8,17 @@ public protocol SharedNotes: Sendable {
   /// - Returns: false if another process was faster.
   func replaceNote(_ name: String, at version: UInt64, by bytes: [UInt8]) async throws(JournalError) -> Bool
 
+  /// The size of the largest note that the engine accepts.
+  var noteByteLimit: Int { get }
+
   /// Fails unless notes and the list of swarms come from a server that is in contact with a majority of the servers.
   func confirmContact() async throws(JournalError)
 }
 
 extension SharedNotes {
+  /// For engines without a limit.
+  public var noteByteLimit: Int { .max }
+
   /// For engines without replicas that can fall behind.
   public func confirmContact() async throws(JournalError) {}
 }

@@ -21,6 +21,8 @@ struct SwarmRecord: Sendable, Hashable {
   var epoch: Epoch
   /// Those that the swarm had before it was restored.
   var pastEpochs: [PastEpoch] = []
+  /// Milliseconds since 1970. Records of version 1 lack it.
+  var createdAt: Int64?
   /// The revision that the log's first frame follows on.
   var origin: Revision = 0
   /// Ascending. The first is the floor where `floor` is not 0.
@@ -54,12 +56,13 @@ struct SwarmRecord: Sendable, Hashable {
 }
 
 extension SwarmRecord {
-  private static let version: UInt8 = 1
+  private static let version: UInt8 = 2
 
   var bytes: [UInt8] {
     var writer = ByteWriter()
-    writer.byte(SwarmRecord.version)
+    writer.byte(createdAt == nil ? 1 : SwarmRecord.version)
     writer.fixed64(epoch.rawValue)
+    if let createdAt { writer.signed(createdAt) }
     writer.count(pastEpochs.count)
     for past in pastEpochs {
       writer.fixed64(past.epoch.rawValue)
@@ -93,8 +96,9 @@ extension SwarmRecord {
   init(_ bytes: [UInt8]) throws(DecodingFailure) {
     var reader = ByteReader(bytes)
     let version = try reader.byte("version")
-    guard version == SwarmRecord.version else { throw reader.failure(.unknownVersion(UInt64(version)), "version") }
+    guard 1...SwarmRecord.version ~= version else { throw reader.failure(.unknownVersion(UInt64(version)), "version") }
     self.init(epoch: Epoch(try reader.fixed64("epoch")))
+    if version > 1 { createdAt = try reader.signed("created at") }
     for _ in 0..<(try reader.count("past epochs", bytesPerElement: 9)) {
       pastEpochs.append(PastEpoch(Epoch(try reader.fixed64("past epoch")), last: try reader.signed("last revision")))
     }

@@ -1,3 +1,4 @@
+import Dispatch
 import HTTPTypes
 import Logging
 import MoaiFlow
@@ -16,10 +17,11 @@ final class AccessControl: Sendable {
 
   private struct Contents {
     var tokens = Tokens.needed([:])
+    var issuers: [TokenIssuer] = []
     var stamp: FileStamp?
     /// Why nobody is let in, whatever he shows; nil: the tokens are known.
     var trouble: String?
-    var rates: [TokenID: RequestRate] = [:]
+    var rates = RequestRates()
   }
 
   private let file: TokenFile?
@@ -28,6 +30,9 @@ final class AccessControl: Sendable {
   private let requestsPerSecond: Int
   private let logger: Logger
   private let contents = Mutex(Contents())
+  private let logins = LoginCache()
+  /// Changes wait for the file's lock and for the disk, so they stay off the threads that serve requests.
+  private let changes = DispatchQueue(label: "moai-flow.tokens")
 
   /// - Throws: if the file cannot be read, or nothing protects an address that others reach.
   init(_ configuration: HubConfiguration, logger: Logger) throws(HubConfigurationError) {
@@ -35,19 +40,21 @@ final class AccessControl: Sendable {
     isExposed = !configuration.isLoopback
     requestsPerSecond = configuration.requestsPerSecond
     self.logger = logger
-    let tokens: [AccessToken]?
-    do { tokens = try file?.read() } catch { throw HubConfigurationError("\(error)") }
-    guard !isExposed || tokens != nil else {
+    let stamp = file?.stamp
+    let read: Credentials?
+    do { read = try file?.credentials() } catch { throw HubConfigurationError("\(error)") }
+    guard !isExposed || read != nil else {
       let advice =
         file.map { "make one with 'moai-flow token create --role admin \($0.option)'" } ?? "specify a token file"
       throw HubConfigurationError(
         "other machines can reach \(configuration.host), but there is no token; \(advice), or listen on 127.0.0.1")
     }
     contents.withLock { contents in
-      contents.stamp = file?.stamp
-      contents.tokens = tokens.map { AccessControl.needed($0) } ?? .notNeeded
+      contents.stamp = stamp
+      contents.issuers = read?.issuers ?? []
+      contents.tokens = read.map { AccessControl.needed($0) } ?? .notNeeded
     }
-    if let file, tokens?.isEmpty == true {
+    if let file, read == Credentials() {
       logger.warning(
         """
         the token file lists no tokens, so the hub rejects every caller; copy the original file over it, or run \
@@ -56,8 +63,8 @@ final class AccessControl: Sendable {
     }
   }
 
-  private static func needed(_ tokens: [AccessToken]) -> Tokens {
-    .needed(Dictionary(tokens.map { ($0.id, $0) }, uniquingKeysWith: { $1 }))
+  private static func needed(_ credentials: Credentials) -> Tokens {
+    .needed(Dictionary(credentials.tokens.map { ($0.id, $0) }, uniquingKeysWith: { $1 }))
   }
 
   /// Whether whoever reaches the hub may do everything.
@@ -77,7 +84,14 @@ final class AccessControl: Sendable {
     if isOpen { return .anybody }
     guard let field = shown else { return .stranger }
     let parts = field.split(separator: " ")
-    guard parts.count == 2, parts[0].lowercased() == "bearer", let secret = TokenSecret(parts[1]) else {
+    let text = parts.count == 2 && parts[0].lowercased() == "bearer" ? parts[1] : ""
+    if !text.hasPrefix("moai_"), WebToken.resembles(text) {
+      let login = try login(text)
+      try login.requireValid(at: now)
+      try charge(.signed(login), now: now)
+      return .signed(login)
+    }
+    guard let secret = TokenSecret(text) else {
       throw .unauthorized(
         field.lowercased().hasPrefix("bearer moai_")
           ? "the token is incomplete; copy all of it, or create a new one with 'moai-flow token create'"
@@ -87,18 +101,20 @@ final class AccessControl: Sendable {
       throw .unauthorized(contents.withLock { $0.trouble } ?? "there is no such token; it may have been revoked")
     }
     guard token.isValid(at: now) else { throw .unauthorized("the token has expired") }
-    try charge(token, now: now)
+    try charge(.bearer(token), now: now)
     return .bearer(token)
   }
 
   /// Counts a request of a token.
   ///
   /// - Throws: 429 if there were too many.
-  func charge(_ token: AccessToken, now: Int64) throws(Problem) {
-    guard let wait = take(from: token, now: now) else { return }
-    var problem = Problem(
-      .tooManyRequests, "rate_limited",
-      "the token can make at most \(token.requestsPerSecond ?? requestsPerSecond) requests a second")
+  func charge(_ caller: Caller, now: Int64) throws(Problem) {
+    guard let token = caller.token else { return }
+    let account: RequestRates.Account =
+      if case .signed(let login) = caller { .signed(token.swarm, subject: login.subject) } else { .stored(token.id) }
+    let perSecond = token.requestsPerSecond ?? requestsPerSecond
+    guard let wait = contents.withLock({ $0.rates.take(from: account, perSecond: perSecond, now: now) }) else { return }
+    var problem = Problem(.tooManyRequests, "rate_limited", "the token can make at most \(perSecond) requests a second")
     problem.retryAfter = wait
     throw problem
   }
@@ -117,10 +133,15 @@ final class AccessControl: Sendable {
     }
   }
 
-  private func take(from token: AccessToken, now: Int64) -> Int? {
-    let perSecond = token.requestsPerSecond ?? requestsPerSecond
-    return contents.withLock { contents in
-      contents.rates[token.id, default: RequestRate(perSecond: perSecond, now: now)].take(now: now)
+  private func login(_ text: Substring) throws(Problem) -> Login {
+    let issuers = contents.withLock { $0.issuers }
+    do { return try logins.login(text, issuers: issuers) } catch {
+      // Its issuer may have been added a moment ago.
+      refresh()
+      if let trouble = contents.withLock({ $0.trouble }) { throw .unauthorized(trouble) }
+      let current = contents.withLock { $0.issuers }
+      guard current != issuers else { throw error }
+      return try logins.login(text, issuers: current)
     }
   }
 
@@ -130,9 +151,11 @@ final class AccessControl: Sendable {
     let stamp = file.stamp
     guard contents.withLock({ $0.stamp != stamp }) else { return }
     let tokens: Tokens
+    var issuers: [TokenIssuer] = []
     var trouble: String?
     do {
-      let read = try file.read()
+      let read = try file.credentials()
+      issuers = read?.issuers ?? []
       if read == nil, isExposed || !isOpen {
         logger.error(
           "the token file is missing; the hub rejects all callers until the file is restored or the hub is restarted",
@@ -141,7 +164,7 @@ final class AccessControl: Sendable {
         trouble = "the hub's token file is missing; see the hub's log for details"
       } else {
         tokens = read.map { AccessControl.needed($0) } ?? .notNeeded
-        logger.notice("tokens were read", metadata: ["file": "\(file.path)", "count": "\(read?.count ?? 0)"])
+        logger.notice("tokens were read", metadata: ["file": "\(file.path)", "count": "\(read?.tokens.count ?? 0)"])
       }
     } catch {
       logger.error("cannot read the tokens; the hub rejects all callers", metadata: ["error": "\(error)"])
@@ -152,18 +175,20 @@ final class AccessControl: Sendable {
       contents.stamp = stamp
       contents.trouble = trouble
       contents.tokens = tokens
-      guard case .needed(let known) = tokens else { return contents.rates = [:] }
-      contents.rates = contents.rates.filter { known[$0.key] != nil }
+      contents.issuers = issuers
     }
   }
 
   /// Whether a stream that a caller opened may go on.
-  func stillAllows(_ caller: Caller, now: Int64) -> Bool {
+  func stillAllows(_ caller: Caller, now: Int64) -> StreamAccess {
     switch (caller, contents.withLock { $0.tokens }) {
-    case (.anybody, .notNeeded): true
-    case (.anybody, .needed), (.stranger, _): false
-    case (.bearer, .notNeeded): true
-    case (.bearer(let token), .needed(let tokens)): tokens[token.id] != nil && token.isValid(at: now)
+    case (.anybody, .notNeeded), (.bearer, .notNeeded): .continues
+    case (.anybody, .needed), (.stranger, _): .ends(.revoked)
+    // Released programs expect `revoked` when a stored token expires.
+    case (.bearer(let token), .needed(let tokens)):
+      tokens[token.id] != nil && token.isValid(at: now) ? .continues : .ends(.revoked)
+    case (.signed(let login), _) where !login.rights.isValid(at: now): .ends(.expired)
+    case (.signed(let login), _): contents.withLock { $0.issuers.contains(login.issuer) } ? .continues : .ends(.revoked)
     }
   }
 
@@ -176,19 +201,30 @@ final class AccessControl: Sendable {
     }
   }
 
-  func create(_ grant: TokenGrant, now: Int64) throws(Problem) -> (token: AccessToken, secret: TokenSecret) {
-    try changing { file throws(HubFileError) in try file.create(grant, now: now) }
+  func create(
+    _ grant: TokenGrant, now: Int64, noteByteLimit: Int?
+  ) async throws(Problem) -> (token: AccessToken, secret: TokenSecret) {
+    try await changing { try $0.create(grant, now: now, noteByteLimit: noteByteLimit) }
   }
 
-  func revoke(_ id: TokenID) throws(Problem) -> Bool {
-    try changing { file throws(HubFileError) in try file.revoke(id) }
+  func revoke(_ id: TokenID) async throws(Problem) -> Bool {
+    try await changing { try $0.revoke(id) }
   }
 
-  private func changing<Result>(_ body: (TokenFile) throws(HubFileError) -> Result) throws(Problem) -> Result {
+  private func changing<Value: Sendable>(
+    _ body: @escaping @Sendable (TokenFile) throws -> Value
+  ) async throws(Problem) -> Value {
     guard let file else { throw Problem(.conflict, "no_tokens", "this hub was started without a token file") }
-    let result: Result
-    do { result = try body(file) } catch { throw Problem(.serviceUnavailable, "engine_failed", error.description) }
-    refresh()
-    return result
+    do {
+      return try await withCheckedThrowingContinuation { continuation in
+        changes.async {
+          let result = Result { try body(file) }
+          self.refresh()
+          continuation.resume(with: result)
+        }
+      }
+    } catch {
+      throw Problem(.serviceUnavailable, "engine_failed", "\(error)")
+    }
   }
 }

@@ -104,7 +104,7 @@ extension TokenGrant {
 }
 
 extension WireObject {
-  fileprivate func optionalText(_ name: String) throws(WireError) -> String? {
+  func optionalText(_ name: String) throws(WireError) -> String? {
     guard let value = optional(name) else { return nil }
     return try WireObject.text(value, place.appending(name)).string
   }

@@ -8,14 +8,23 @@ enum Caller: Sendable {
   /// Somebody without a token, at an operation that needs none.
   case stranger
   case bearer(AccessToken)
+  case signed(Login)
 
-  var token: AccessToken? { if case .bearer(let token) = self { token } else { nil } }
+  /// The caller's rights, from a stored or a signed token.
+  var token: AccessToken? {
+    switch self {
+    case .anybody, .stranger: nil
+    case .bearer(let token): token
+    case .signed(let login): login.rights
+    }
+  }
 
   func require(_ permission: Permission) throws(Problem) {
     switch self {
     case .anybody: return
     case .stranger:
       guard permission == .none else { throw .unauthorized("this hub needs a token: Authorization: Bearer moai_…") }
+    case .signed(let login): try Caller.bearer(login.rights).require(permission)
     case .bearer(let token):
       guard permission.isGiven(to: token.role) else {
         throw Problem(
@@ -30,11 +39,19 @@ enum Caller: Sendable {
     throw Problem(.forbidden, "forbidden", "the token is only valid for the swarm \(own)")
   }
 
+  /// Returns the swarm, unless the caller's signed token is older than it.
+  @discardableResult
+  func admitted(to swarm: Swarm) throws(Problem) -> Swarm {
+    if case .signed(let login) = self { try login.requireIssued(for: swarm) }
+    return swarm
+  }
+
   func sees(_ swarm: SwarmName) -> Bool {
     switch self {
     case .anybody: true
     case .stranger: false
     case .bearer(let token): token.swarm.map { $0 == swarm } ?? true
+    case .signed(let login): login.rights.swarm == swarm
     }
   }
 

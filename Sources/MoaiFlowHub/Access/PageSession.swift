@@ -28,8 +28,8 @@ enum PageSession {
   /// - Parameters:
   ///   - secret: nil: signs out.
   ///   - isEncrypted: whether the page came over HTTPS.
-  static func setCookie(_ secret: TokenSecret?, isEncrypted: Bool) -> String {
-    let value = secret.map { "\(cookie)=\($0.text)" } ?? "\(cookie)=; Max-Age=0"
+  static func setCookie(_ secret: String?, isEncrypted: Bool) -> String {
+    let value = secret.map { "\(cookie)=\($0)" } ?? "\(cookie)=; Max-Age=0"
     return "\(value); Path=/; HttpOnly; SameSite=Strict\(isEncrypted ? "; Secure" : "")"
   }
 }

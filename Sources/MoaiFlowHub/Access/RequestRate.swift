@@ -11,6 +11,9 @@ struct RequestRate: Sendable {
     since = now
   }
 
+  /// Whether no request came for a second, or the clock was set back by that much.
+  func isIdle(at now: Int64) -> Bool { abs(now - since) >= 1_000 }
+
   /// Takes one request; or says after how many whole seconds the next one may come.
   mutating func take(now: Int64) -> Int? {
     let passed = Double(max(0, now - since)) / 1_000

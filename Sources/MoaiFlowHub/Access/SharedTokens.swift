@@ -1,4 +1,5 @@
 import Foundation
+import Logging
 import MoaiCRDT
 public import MoaiFlow
 
@@ -6,21 +7,32 @@ public import MoaiFlow
 ///
 /// Beside the file stands which tokens it had in common with the others last, so that each knows what is new and what was revoked, also
 /// after a pause.
+///
+/// The hubs share one note. Tokens that do not fit into it are valid only at their own hub, until there is room.
 public actor SharedTokens {
   package static let note = "tokens"
 
   private let file: TokenFile
   private let notes: any SharedNotes
+  private let logger: Logger?
   private var seen: (version: UInt64, stamp: FileStamp)?
 
   public init(_ file: TokenFile, _ notes: any SharedNotes) {
-    self.file = file
-    self.notes = notes
+    self.init(file, notes, logger: nil)
   }
 
-  private var commonTokens: Set<Substring> {
+  init(_ file: TokenFile, _ notes: any SharedNotes, logger: Logger?) {
+    self.file = file
+    self.notes = notes
+    self.logger = logger
+  }
+
+  /// At most half of a token file, which must also hold the tokens that are not shared yet.
+  nonisolated var byteLimit: Int { min(notes.noteByteLimit, Credentials.byteLimit / 2) }
+
+  private var commonIDs: Set<TokenID> {
     guard let bytes = FileManager.default.contents(atPath: file.commonPath) else { return [] }
-    return Set(String(decoding: bytes, as: UTF8.self).split(separator: "\n"))
+    return Set(String(decoding: bytes, as: UTF8.self).split(separator: "\n").compactMap { TokenID(String($0)) })
   }
 
   /// Brings both to the same tokens.
@@ -33,40 +45,37 @@ public actor SharedTokens {
       let shared = try await notes.note(SharedTokens.note)
       let stamp = file.stamp
       if let seen, seen.version == shared?.version ?? 0, seen.stamp == stamp { return false }
-      let own = try file.read()
-      let others = try shared.map { try AccessToken.list($0.bytes, of: "the tokens of the other hubs") }
+      let own = try file.credentials()
+      let others = try shared.map { try Credentials($0.bytes, of: "the tokens of the other hubs") }
       // Nobody has asked for tokens yet.
       guard own != nil || others != nil else { return false }
       // Servers that were never told of any have revoked none: the list is of others, from which the swarms were moved.
-      let common = others == nil ? [] : commonTokens
-      let merged = SharedTokens.merge(own ?? [], others ?? [], common: common, isFirst: own == nil)
-      if merged != others {
-        guard try await notes.replaceNote(SharedTokens.note, at: shared?.version ?? 0, by: AccessToken.bytes(merged))
-        else { continue }
+      let common = own == nil || others == nil ? [] : commonIDs
+      let local = own ?? Credentials()
+      var stored = others ?? Credentials()
+      let merged = local.merged(into: stored, common: common)
+      let fitted = merged.fitted(toNoteOf: byteLimit, keeping: Set(stored.ids))
+      // The shared tokens alone exceed the limit only if the operator has lowered it.
+      if fitted != others, case let bytes = fitted.bytes(style: .canonical), bytes.count <= byteLimit {
+        guard try await notes.replaceNote(SharedTokens.note, at: shared?.version ?? 0, by: bytes) else { continue }
+        stored = fitted
       }
-      let hasChanged = own == nil || merged != SharedTokens.sorted(own ?? [])
+      let hasChanged = merged != own?.sorted
       // Somebody may have made or revoked one meanwhile.
-      if hasChanged, try !file.replace(own ?? [], by: merged) { continue }
-      try PrivateFile.write(Array(merged.map(\.id.description).joined(separator: "\n").utf8), to: file.commonPath)
+      if hasChanged, try !file.replace(local, by: merged) { continue }
+      try PrivateFile.write(Array(stored.ids.map(\.description).joined(separator: "\n").utf8), to: file.commonPath)
       // After a change of either the next round looks again: others may have changed it, too.
-      seen = merged == others && !hasChanged ? (shared?.version ?? 0, stamp) : nil
+      seen = stored == others && !hasChanged ? (shared?.version ?? 0, stamp) : nil
+      if seen != nil, stored != merged {
+        logger?.error(
+          """
+          the tokens exceed the NATS servers' 'max_payload', so some changes apply only at this hub; revoke tokens, or \
+          raise 'max_payload' and restart the hub
+          """, metadata: ["unshared": "\(Set(stored.ids).symmetricDifference(merged.ids).count)"])
+      }
       return hasChanged
     }
   }
-
-  /// What the others have, with what is new here and without what was revoked here.
-  static func merge(_ own: [AccessToken], _ others: [AccessToken], common: Set<Substring>, isFirst: Bool)
-    -> [AccessToken]
-  {
-    let names = Set(own.map(\.id))
-    let revoked = others.filter { !isFirst && common.contains($0.id.description[...]) && !names.contains($0.id) }.map(
-      \.id)
-    let known = Set(others.map(\.id))
-    let new = own.filter { !known.contains($0.id) && !common.contains($0.id.description[...]) }
-    return sorted(others.filter { !revoked.contains($0.id) } + new)
-  }
-
-  private static func sorted(_ tokens: [AccessToken]) -> [AccessToken] { tokens.sorted { $0.id < $1.id } }
 }
 
 extension TokenFile {

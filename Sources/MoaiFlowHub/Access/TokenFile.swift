@@ -2,7 +2,7 @@ import Foundation
 import MoaiCRDT
 import MoaiFlow
 
-/// The file of a hub's tokens: `{"tokens": […]}`, readable by its owner only.
+/// The file of a hub's tokens and issuers, readable by its owner only.
 ///
 /// Several processes may change it at once, the command line beside a hub: each takes a lock, and puts a whole new file in
 /// place. A hub looks at it every second.
@@ -11,10 +11,12 @@ public struct TokenFile: Sendable {
   /// The option by which commands find it, as a shell takes it.
   let option: String
 
-  /// Tokens in one file at most.
+  /// The most valid tokens. Each change rewrites the whole file.
   private static let limit = 10_000
-  /// Bytes of the file that are read at most.
-  fileprivate static let bytes = 16 << 20
+  /// The most expired tokens that stay listed.
+  private static let expiredLimit = 100
+  /// The most issuers. A forged token costs one verification for each.
+  private static let issuerLimit = 8
 
   public init(path: String) {
     self.path = path
@@ -28,34 +30,72 @@ public struct TokenFile: Sendable {
   }
 
   /// The tokens; nil: there is no file, so nobody has asked for tokens to be needed.
-  public func read() throws(HubFileError) -> [AccessToken]? {
+  public func read() throws(HubFileError) -> [AccessToken]? { try credentials()?.tokens }
+
+  /// The applications whose signed tokens a hub accepts.
+  public func issuers() throws(HubFileError) -> [TokenIssuer] { try credentials()?.issuers ?? [] }
+
+  /// Whether the file exists but lets no caller in.
+  package var rejectsEveryCaller: Bool { (try? credentials()) == Credentials() }
+
+  func credentials() throws(HubFileError) -> Credentials? {
     guard let data = FileManager.default.contents(atPath: path) else {
       guard FileManager.default.fileExists(atPath: path) else { return nil }
       throw HubFileError("\(path) cannot be read")
     }
-    guard data.count <= TokenFile.bytes else {
+    guard data.count <= Credentials.byteLimit else {
       throw HubFileError("\(path) is too large to be a token file (\(data.count) bytes); restore it from a backup")
     }
-    return try AccessToken.list(Array(data), of: path)
+    return try Credentials(Array(data), of: path)
   }
 
   /// Makes a token; its secret is in the answer and nowhere else.
   public func create(_ grant: TokenGrant, now: Int64) throws(HubFileError) -> (token: AccessToken, secret: TokenSecret)
   {
+    try create(grant, now: now, noteByteLimit: nil)
+  }
+
+  /// - Parameter noteByteLimit: in a cluster, the size of the note that must hold all tokens.
+  func create(
+    _ grant: TokenGrant, now: Int64, noteByteLimit: Int?
+  ) throws(HubFileError) -> (token: AccessToken, secret: TokenSecret) {
     var generator = SystemRandomNumberGenerator()
     let secret = TokenSecret(id: TokenID(using: &generator), using: &generator)
     let token = AccessToken(
       id: secret.id, hash: secret.hash, role: grant.role, swarm: grant.swarm, agent: grant.agent, covers: grant.covers,
       note: grant.note, created: Timestamp(milliseconds: now),
       expires: grant.lifetime.map { Timestamp(milliseconds: now + $0) }, requestsPerSecond: grant.requestsPerSecond)
-    try change { tokens throws(HubFileError) in
-      tokens.removeAll { !$0.isValid(at: now - TokenFile.grace) }
-      guard tokens.count < TokenFile.limit else {
-        throw HubFileError("\(path) holds \(tokens.count) tokens, which is the limit; revoke some")
+    try change { all throws(HubFileError) in
+      all.tokens.append(token)
+      for count in [TokenFile.expiredLimit, 0] {
+        all.forgetExpired(keeping: count, now: now)
+        if all.tokens.count <= TokenFile.limit, noteByteLimit.map(all.room) ?? 0 >= 0 { return }
       }
-      tokens.append(token)
+      let limit = all.tokens.count > TokenFile.limit ? "the limit" : "all that the NATS servers' 'max_payload' allows"
+      throw HubFileError(
+        """
+        \(path) holds \(all.tokens.count - 1) tokens, which is \(limit); revoke some, or use signed tokens \
+        ('moai-flow token trust')
+        """)
     }
     return (token, secret)
+  }
+
+  /// Makes hubs accept an issuer's signed tokens. From then on, every caller needs a token.
+  ///
+  /// - Returns: the registered issuer. If one already has this key and audience, it stays and keeps its ID.
+  @discardableResult
+  public func trust(_ issuer: TokenIssuer) throws(HubFileError) -> TokenIssuer {
+    var known: TokenIssuer?
+    try change { all throws(HubFileError) in
+      known = all.issuers.first(where: issuer.acceptsSameTokens)
+      guard known == nil else { return }
+      guard all.issuers.count < TokenFile.issuerLimit else {
+        throw HubFileError("\(path) holds \(all.issuers.count) issuers, which is the limit; revoke one")
+      }
+      all.issuers.append(issuer)
+    }
+    return known ?? issuer
   }
 
   /// Creates the file without tokens, unless it exists. A hub then rejects every caller until it has a token.
@@ -63,32 +103,37 @@ public struct TokenFile: Sendable {
     if !FileManager.default.fileExists(atPath: path) { try change { _ in } }
   }
 
-  /// How long an expired token is still listed, in milliseconds: a week.
-  private static let grace: Int64 = 7 * 24 * 60 * 60 * 1_000
-
-  /// Removes a token; returns whether there was one.
+  /// Removes a token or an issuer; returns whether there was one.
   public func revoke(_ id: TokenID) throws(HubFileError) -> Bool {
-    guard try read() != nil else { return false }
+    guard FileManager.default.fileExists(atPath: path) else { return false }
     var found = false
-    try change { tokens throws(HubFileError) in
-      found = tokens.contains { $0.id == id }
-      tokens.removeAll { $0.id == id }
+    try change { all throws(HubFileError) in
+      found = all.ids.contains(id)
+      all.tokens.removeAll { $0.id == id }
+      // Each hub of a cluster may have registered the issuer under an ID of its own.
+      if let issuer = all.issuers.first(where: { $0.id == id }) {
+        all.issuers.removeAll(where: issuer.acceptsSameTokens)
+      }
     }
     return found
   }
 
-  private func change(_ body: (inout [AccessToken]) throws(HubFileError) -> Void) throws(HubFileError) {
+  private func change(_ body: (inout Credentials) throws(HubFileError) -> Void) throws(HubFileError) {
     let lock = try FileLock(path: path + ".lock")
     defer { lock.release() }
-    var tokens = try read() ?? []
-    try body(&tokens)
-    try PrivateFile.write(AccessToken.bytes(tokens), to: path)
+    var all = try credentials() ?? Credentials()
+    try body(&all)
+    let bytes = all.bytes(style: .spaced)
+    guard bytes.count <= Credentials.byteLimit else {
+      throw HubFileError("\(path) would exceed \(Credentials.byteLimit >> 20) MiB; revoke some tokens")
+    }
+    try PrivateFile.write(bytes, to: path)
   }
 
   /// Puts `new` in the place of `known`.
   ///
   /// - Returns: false if others are there by now, which stay.
-  func replace(_ known: [AccessToken], by new: [AccessToken]) throws(HubFileError) -> Bool {
+  func replace(_ known: Credentials, by new: Credentials) throws(HubFileError) -> Bool {
     var isDone = false
     try change { tokens throws(HubFileError) in
       guard tokens == known else { return }
@@ -100,23 +145,4 @@ public struct TokenFile: Sendable {
 
   /// What changes whenever the file does.
   var stamp: FileStamp { FileStamp(path: path) }
-}
-
-extension AccessToken {
-  /// The tokens of a file.
-  ///
-  /// - Parameter place: what errors name.
-  static func list(_ bytes: [UInt8], of place: String) throws(HubFileError) -> [AccessToken] {
-    do {
-      let json = try JSONParser(limits: JSONLimits(bytes: TokenFile.bytes, depth: 8)).parse(saved: bytes)
-      let file = try WireObject(json, at: .root, allowing: ["tokens"])
-      return try (file.elements("tokens") ?? []).map { try AccessToken(stored: $0.value, at: $0.place) }
-    } catch {
-      throw HubFileError("\(place): \(error)")
-    }
-  }
-
-  static func bytes(_ tokens: [AccessToken]) -> [UInt8] {
-    JSONWriter.bytes(["tokens": .array(tokens.map(\.stored))], style: .spaced) + [UInt8(ascii: "\n")]
-  }
 }

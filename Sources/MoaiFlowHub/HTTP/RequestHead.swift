@@ -61,7 +61,7 @@ extension HubContext {
       // The dashboard's cookie never authorizes a page from another origin.
       headers[.cookie] = nil
     }
-    let caller: Caller
+    var caller: Caller
     do throws(Problem) { caller = try access.caller(of: headers, now: now()) } catch {
       // The dashboard's cookie can outlive its token, and its user must still be able to sign in again.
       guard route.permission == .none, error.status == .unauthorized, request.headers[.authorization] == nil else {
@@ -69,6 +69,13 @@ extension HubContext {
         throw error.status == .unauthorized && contact?.isCurrent == false ? Problem(SwarmError.notCurrent) : error
       }
       caller = .stranger
+    }
+    if case .signed = caller {
+      // These describe the hub to its operator, and a signed token belongs to a customer.
+      if route.path == "/metrics" {
+        throw Problem(.forbidden, "forbidden", "a signed token may not read the hub's metrics; use a stored token")
+      }
+      if route.path == "/readyz" { caller = .stranger }
     }
     try caller.require(route.permission)
     if route.method != .get, !route.isConditional {
@@ -97,6 +104,8 @@ extension HubContext {
     if route.segments.contains("swarm") {
       let swarm = try parsed.name("swarm", SwarmName.init)
       try caller.require(swarm)
+      // `swarm(of:)` checks again, because the swarm may be closed now, or be replaced before the handler runs.
+      if case .signed = caller, let open = swarms.open(swarm) { try caller.admitted(to: open) }
       // A write counts as a heartbeat by itself.
       if route.method == .get, let agent = caller.token?.agent { await swarms.open(swarm)?.hearReader(agent) }
     }

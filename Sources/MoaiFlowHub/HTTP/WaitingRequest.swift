@@ -39,7 +39,9 @@ extension HubRequest {
     let end = hub.waits.end(of: number, orElse: hub.swarms.end(of: swarm))
     hub.waits.remove(number)
     // Clients recognize the last four words, and repeat the wait with a new token.
-    if end == .revoked { throw Problem.unauthorized("the token was revoked or has expired while the request waited") }
+    if end == .revoked || end == .expired {
+      throw Problem.unauthorized("the token was revoked or has expired while the request waited")
+    }
     do {
       return try outcome.get()
     } catch is CancellationError {

@@ -31,6 +31,8 @@ final class MCPSessions: Sendable {
 
   /// The maximum number of sessions per owner. Beyond it, the oldest idle one is evicted. Raising it only costs memory.
   private static let limit = 100
+  /// The number of owners beyond which idle ones are forgotten. Each login can add an owner.
+  private static let ownerLimit = 20_000
 
   /// Marks the session IDs that this process issued.
   private let prefix: String
@@ -39,9 +41,20 @@ final class MCPSessions: Sendable {
     var open: [Owner: [(name: String, session: Session)]] = [:]
     /// Adopted sessions that have ended, oldest first. They would otherwise be adopted again.
     var ended: [(owner: Owner, name: String)] = []
+    /// The owners that have used a session since the last sweep.
+    var active: Set<Owner> = []
+
+    /// Once enough owners have been active, forgets the others. Their clients get 404, and initialize again.
+    mutating func noteUse(by owner: Owner) {
+      active.insert(owner)
+      guard active.count > MCPSessions.ownerLimit else { return }
+      let recent = exchange(&active, with: [])
+      open = open.filter { recent.contains($0.key) || !$0.value.allSatisfy(\.session.isIdle) }
+    }
 
     /// - Returns: the session that was evicted, which the caller must end outside the lock.
     mutating func add(_ name: String, _ session: Session, of owner: Owner) -> Session? {
+      noteUse(by: owner)
       var own = open[owner] ?? []
       own.append((name, session))
       defer { open[owner] = own }
@@ -70,7 +83,10 @@ final class MCPSessions: Sendable {
     defer { evicted?.end() }
     // One lock covers the lookup and the insertion, so that concurrent requests adopt the same session.
     return sessions.withLock { sessions in
-      if let known = sessions.open[owner]?.first(where: { $0.name == name }) { return known.session }
+      if let known = sessions.open[owner]?.first(where: { $0.name == name }) {
+        sessions.noteUse(by: owner)
+        return known.session
+      }
       if name.hasPrefix(prefix) || sessions.ended.contains(where: { $0 == (owner, name) }) { return nil }
       let adopted = Session(isAdopted: true)
       evicted = sessions.add(name, adopted, of: owner)

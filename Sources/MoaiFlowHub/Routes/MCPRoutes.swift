@@ -30,8 +30,8 @@ extension Route {
       if let refusal = MCPServer.refusal(of: request.headers, with: message) {
         return .message(refusal, status: .badRequest)
       }
-      if let token = request.caller.token, let batch = message.arrayValue {
-        for _ in batch.dropFirst() { try hub.access.charge(token, now: hub.now()) }
+      if let batch = message.arrayValue {
+        for _ in batch.dropFirst() { try hub.access.charge(request.caller, now: hub.now()) }
       }
       // Where that cannot be written down (a disk is full), there is still much to read; a tool that writes says why it does not.
       let isRelayed = MCPRelay.isRelayed(message)
@@ -134,7 +134,7 @@ extension Route {
     let author = request.caller.mayWrite ? try request.authorInQuery() : .operator
     return (
       MCPSessions.Owner(agent: author.agent, swarm: name, token: request.caller.token?.id),
-      try await hub.swarms.swarm(name)
+      try await request.caller.admitted(to: hub.swarms.swarm(name))
     )
   }
 

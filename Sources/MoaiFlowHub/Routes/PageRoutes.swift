@@ -73,10 +73,12 @@ extension Route {
         .flag("needs_token").required, .text("role", of: roles), .text("agent_id"), .text("swarm"), .text("project"),
       ]
     ) { request, hub in
-      guard let secret = TokenSecret(Substring(try request.object().text("token").string)) else {
-        throw Problem.invalid("/token", "must be a token: moai_…")
+      let secret = try request.object().text("token").string
+      // An open hub verifies nothing, and other text could add attributes to the cookie.
+      guard TokenSecret(secret[...]) != nil || (try? WebToken(Array(secret.utf8))) != nil else {
+        throw Problem.invalid("/token", "must be a token: moai_…, or a JWT that is signed with EdDSA")
       }
-      let caller = try hub.access.caller(of: [.authorization: "Bearer \(secret.text)"], now: hub.now())
+      let caller = try hub.access.caller(of: [.authorization: "Bearer \(secret)"], now: hub.now())
       var response = HubResponse.json(session(of: caller, hub))
       response.headers[.setCookie] = PageSession.setCookie(secret, isEncrypted: request.isEncrypted)
       return response

@@ -37,7 +37,8 @@ extension Route {
       guard request.caller.governs(grant.swarm) else {
         throw Problem(.forbidden, "forbidden", "a token for one swarm can only make tokens for that swarm")
       }
-      let (token, secret) = try hub.access.create(grant, now: hub.now())
+      let (token, secret) = try await hub.access.create(
+        grant, now: hub.now(), noteByteLimit: hub.sharedTokens?.byteLimit)
       guard case .object(let fields) = token.json else { throw Problem.mismatch }
       var response = HubResponse.json(
         .object(try StateObject(fields.fields + [.init("token", StateValue(secret.text))])), status: .created)
@@ -54,7 +55,7 @@ extension Route {
         throw Problem.invalid("/id", "the query parameter is missing")
       }
       let token = hub.access.tokens?.first { $0.id == id }
-      guard let token, request.caller.governs(token.swarm), try hub.access.revoke(id) else {
+      guard let token, request.caller.governs(token.swarm), try await hub.access.revoke(id) else {
         throw Problem(.notFound, "unknown_token", "there is no token \(id)")
       }
       hub.endRevoked()

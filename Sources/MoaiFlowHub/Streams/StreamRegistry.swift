@@ -8,6 +8,8 @@ enum StreamEnd: String, Sendable {
   case overflow
   case shutdown
   case revoked
+  /// A signed token has expired. The client reconnects with a new one.
+  case expired
   /// A newer session of the agent took the place of this one.
   case replaced
   case deleted
@@ -19,12 +21,19 @@ enum StreamEnd: String, Sendable {
   }
 }
 
+/// Whether a stream's caller may still read.
+enum StreamAccess {
+  case continues
+  case ends(StreamEnd)
+}
+
 /// The open streams of a hub: counted, woken now and then, and ended together.
 final class StreamRegistry: Sendable {
   private struct Stream {
     let mailbox: any WakeableMailbox
     let caller: Caller
-    var isRevoked = false
+    /// Set once the caller has lost access.
+    var end: StreamEnd?
   }
 
   private struct Contents {
@@ -66,16 +75,20 @@ final class StreamRegistry: Sendable {
   func end(of number: Int, orElse other: StreamEnd) -> StreamEnd {
     contents.withLock { contents in
       if contents.isEnding { return .shutdown }
-      return contents.streams[number]?.isRevoked ?? false ? .revoked : other
+      return contents.streams[number]?.end ?? other
     }
   }
 
   /// Ends the streams whose callers may no longer read.
-  func revoke(unless isAllowed: (Caller) -> Bool) {
+  func revoke(by access: (Caller) -> StreamAccess) {
     let revoked = contents.withLock { contents in
-      let numbers = contents.streams.filter { !$0.value.isRevoked && !isAllowed($0.value.caller) }.keys
-      for number in numbers { contents.streams[number]?.isRevoked = true }
-      return numbers.compactMap { contents.streams[$0]?.mailbox }
+      var mailboxes: [any WakeableMailbox] = []
+      for (number, stream) in contents.streams where stream.end == nil {
+        guard case .ends(let reason) = access(stream.caller) else { continue }
+        contents.streams[number]?.end = reason
+        mailboxes.append(stream.mailbox)
+      }
+      return mailboxes
     }
     for mailbox in revoked { mailbox.end(nil) }
   }

@@ -19,7 +19,7 @@ struct Token: AsyncParsableCommand {
         moai-flow token list --data swarm-data
         moai-flow token revoke 3f2a… --data swarm-data
       """,
-    subcommands: [TokenCreate.self, TokenList.self, TokenRevoke.self])
+    subcommands: [TokenCreate.self, TokenTrust.self, TokenList.self, TokenRevoke.self])
 }
 
 /// Where the tokens stand that a command is about.
@@ -78,7 +78,7 @@ extension TokenFile {
         tokens were not copied, so a hub on this folder allows all requests; to require tokens, copy the original \
         tokens.json to \(path) or run 'moai-flow token create'
         """)
-    } else if (try? read())?.isEmpty == true {
+    } else if rejectsEveryCaller {
       Terminal.note(
         """
         the original required tokens, so a hub on this folder rejects every caller; copy the original tokens.json to \

@@ -9,6 +9,8 @@ struct TokenList: AsyncParsableCommand {
     commandName: "list",
     abstract: "List tokens, without their secrets.",
     discussion: """
+      Issuers are listed too, unless you use --hub.
+
       Example:
         moai-flow token list --data swarm-data
       """)
@@ -17,12 +19,19 @@ struct TokenList: AsyncParsableCommand {
   @OptionGroup var tokens: TokenFileOptions
 
   func run() async throws {
+    let place = try await tokens.place()
+    let issuers: [TokenIssuer] = if case .file(let file) = place { try file.issuers() } else { [] }
     let tokens: [StateValue] =
-      switch try await tokens.place() {
+      switch place {
       case .hub(let hub): try await hub.tokens()
       case .file(let file): (try file.read() ?? []).sorted { $0.created < $1.created }.map(\.json)
       }
-    if output.json { return try output.write(["tokens": .array(tokens)]) }
+    if output.json {
+      var fields = WireFields()
+      fields.add("tokens", .array(tokens))
+      if !issuers.isEmpty { fields.add("issuers", .array(issuers.map(\.json))) }
+      return try output.write(fields.json)
+    }
     var table = TextTable("ID", "ROLE", "SWARM", "AGENT", "COVERS", "ENDS", "NOTE")
     for token in tokens {
       func text(_ name: String, orElse absent: String) -> String { token[name]?.stringValue ?? absent }
@@ -31,6 +40,7 @@ struct TokenList: AsyncParsableCommand {
         text("covers", orElse: "-"), text("expires_at", orElse: "never"), text("note", orElse: ""),
       ])
     }
+    for issuer in issuers { table.add(["\(issuer.id)", "issuer", "*", "-", "-", "never", "aud: \(issuer.audience)"]) }
     try table.write()
   }
 }

@@ -7,7 +7,7 @@ import MoaiFlowHub
 struct TokenRevoke: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "revoke",
-    abstract: "Revoke an access token.",
+    abstract: "Revoke an access token or an issuer.",
     discussion: """
       A running hub closes the token's streams within a second.
 
@@ -15,7 +15,7 @@ struct TokenRevoke: AsyncParsableCommand {
         moai-flow token revoke 3f2a9c0d11b2e4f7 --data swarm-data
       """)
 
-  @Argument(help: "The token id, as shown by 'moai-flow token list'.")
+  @Argument(help: "The id, as shown by 'moai-flow token list'.")
   var id: String
 
   @OptionGroup var output: OutputOptions
@@ -31,7 +31,7 @@ struct TokenRevoke: AsyncParsableCommand {
     case .hub(let hub): wasThere = try await hub.revokeToken(id)
     case .file(let file):
       wasThere = try file.revoke(token)
-      if try file.read()?.isEmpty == true {
+      if file.rejectsEveryCaller {
         remark =
           """
           that was the last token, so the hub now rejects all clients; create another with 'moai-flow token create', \
