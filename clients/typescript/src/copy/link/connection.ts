@@ -144,7 +144,7 @@ export class Connection {
   }
 
   private errorAtEnd({reason, replaced}: EventData): Error|Fault {
-    if (reason === "revoked" && !replaced && this.api.transport.tokens.canRenew)
+    if ((reason === "revoked" || reason === "expired") && !replaced && this.api.transport.tokens.canRenew)
       return new Handover("the token has ended");
     if (reason !== "deleted" && reason !== "revoked")
       return new Fault(new Error(`the hub ended the stream: ${reason}`));
