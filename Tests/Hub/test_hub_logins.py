@@ -8,7 +8,7 @@ from pathlib import Path
 
 import jwt
 import pytest
-from cryptography.hazmat.primitives.asymmetric import ec, x25519
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, x25519
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from jwt.utils import base64url_encode
 from moaiflow import Hub
@@ -151,9 +151,9 @@ def test_an_mcp_session_outlasts_a_renewal_and_belongs_to_one_user(hub, issuer):
     hub.advance(600_000)
     for token, status in [(first, 401), (issuer.sign(), 200), (issuer.sign(sub="ann"), 404)]:
         assert call(hub, token, "POST", "/mcp", PING, **session).status == status
-    write = PING | {"method": "tools/call", "params": {"name": "state_set", "arguments": {"state_key": "k", "value": 1}}}
+    write = {"method": "tools/call", "params": {"name": "state_set", "arguments": {"state_key": "k", "value": 1}}}
     for role, status in [("observer", 404), ("agent", 200)]:
-        call(hub, issuer.sign(role=role), "POST", "/mcp", write)
+        call(hub, issuer.sign(role=role), "POST", "/mcp", PING | write)
         assert call(hub, issuer.sign(), path=f"{ACME}/state/k").status == status
 
 
@@ -249,6 +249,13 @@ def test_trust_takes_a_public_ed25519_key_once(hub, issuer):
     first = issuer.id
     assert issuer.register().id == first
     assert command("token", "list", "--data", hub.data).split()[:2] == [first, "issuer"]
+
+
+def test_a_stored_issuer_stays_readable(hub):
+    shutil.copy(Path(__file__).parents[1] / "Released/issuers-1/tokens.json", hub.data)
+    issuer = Issuer(hub)
+    issuer.key = ed25519.Ed25519PrivateKey.from_private_bytes(bytes(32))
+    assert [call(hub, token).status for token in (issuer.sign(), None)] == [200, 401]
 
 
 def test_expired_stored_tokens_make_room(hub):

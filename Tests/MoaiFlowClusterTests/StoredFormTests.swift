@@ -29,6 +29,14 @@ import Testing
     record.skipped = [JournalEntry(revision: 52, appendedAt: 1_700_000_000_000, payload: [8])]
     #expect(hex(record.bytes) == hex(ClusterTarget.record))
     #expect(try SwarmRecord(ClusterTarget.record) == record)
+
+    // Version 2 has the time of creation after the epoch.
+    record.createdAt = 5
+    var dated = ClusterTarget.record
+    dated[0] = 2
+    dated.insert(10, at: 9)
+    #expect(record.bytes == dated)
+    #expect(try SwarmRecord(dated) == record)
     let changes = [
       RecordChange(position: CheckpointRecord.Position(table: 1, id: [5]), bytes: [6, 7]),
       RecordChange(position: CheckpointRecord.Position(table: 2, id: []), bytes: nil),

@@ -28,7 +28,8 @@ class Issuer:
         self.key = Ed25519PrivateKey.generate()
 
     def register(self):
-        self.id = command("token", "trust", "-", "--audience", "hub", "--data", self.hub.data, text=public_pem(self.key))
+        pem = public_pem(self.key)
+        self.id = command("token", "trust", "-", "--audience", "hub", "--data", self.hub.data, text=pem)
         return self
 
     def now(self):
