@@ -18,6 +18,8 @@ public final class ClusterJournal: Journal {
   /// The record as it was last seen.
   private let seen: Mutex<SwarmRecord>
   private let pages = RecordPages()
+  /// The runs that no checkpoint needs, and that the engine failed to remove.
+  private let unremovedRuns = Mutex<Set<UInt64>>([])
   /// Why the engine will never take the newest checkpoint as it is.
   private let refusal = Mutex<String?>(nil)
   /// How long nothing is tried after that, in tenths of a second.
@@ -295,7 +297,7 @@ public final class ClusterJournal: Journal {
         guard try await store.replace(swarm.record, at: version, by: record.bytes) != nil else { continue }
         seen.withLock { $0 = record }
         // What a crash leaves here goes with the swarm.
-        for run in before.runs.subtracting(record.runs) { try? await store.removeRun(run, in: epoch) }
+        for run in before.runs.subtracting(record.runs) { await remove(run: run) }
         return record
       } catch {
         if case .unreachable(let what) = error { throw .uncertain(what) }
@@ -312,7 +314,7 @@ public final class ClusterJournal: Journal {
       for piece in RecordRun.pieces(of: part.bytes, limit: store.blobLimit) {
         do { try await store.put(piece, as: run.parts, of: run.id, in: epoch) } catch {
           // No record names it yet.
-          try? await store.removeRun(run.id, in: epoch)
+          await remove(run: run.id)
           if case .refused(let what) = error { refusal.withLock { $0 = what } }
           throw JournalError(error, swarm)
         }
@@ -332,7 +334,7 @@ public final class ClusterJournal: Journal {
     guard let (record, version) = try? await current(), !record.runs.contains(run.id),
       (try? await store.replace(swarm.record, at: version, by: record.bytes)) != nil
     else { return }
-    try? await store.removeRun(run.id, in: epoch)
+    await remove(run: run.id)
   }
 
   /// Writes the newest checkpoint anew as one run when its later runs outweigh the first: each record is so written twice, on average.
@@ -341,6 +343,11 @@ public final class ClusterJournal: Journal {
       checkpoint.runs.count > 4,
       checkpoint.runs.dropFirst().reduce(0, { $0 + $1.bytes }) > first.bytes || checkpoint.runs.count > 200
     else { return }
+    try await rewrite(checkpoint)
+  }
+
+  /// Replaces a checkpoint's runs with their sum.
+  private func rewrite(_ checkpoint: SwarmRecord.Checkpoint) async throws(JournalError) {
     var pass = RecordPass(checkpoint, of: swarm, epoch, in: store)
     var changes: [RecordChange] = []
     do {
@@ -367,7 +374,26 @@ public final class ClusterJournal: Journal {
   }
 }
 
+extension ClusterJournal: ErasingJournal {
+  package var hasUnerasedBytes: Bool { seen.withLock { $0.unerasedFloor != nil } }
+
+  package func eraseTrimmed() async throws(JournalError) {
+    if let floor = try await current().record.unerasedFloor { try await rewrite(floor) }
+    for run in unremovedRuns.withLock({ $0 }) {
+      do { try await store.removeRun(run, in: epoch) } catch { throw JournalError(error, swarm) }
+      _ = unremovedRuns.withLock { $0.remove(run) }
+    }
+  }
+
+  private func remove(run: UInt64) async {
+    do { try await store.removeRun(run, in: epoch) } catch { _ = unremovedRuns.withLock { $0.insert(run) } }
+  }
+}
+
 extension SwarmRecord {
+  /// The floor, if it has several runs. The earlier ones have the records that the later ones replace or remove.
+  fileprivate var unerasedFloor: Checkpoint? { checkpoints.first { $0.header.revision == floor && $0.runs.count > 1 } }
+
   /// What stands in the place of an entry.
   func replacement(at revision: Revision) -> JournalEntry? { skipped.first { $0.revision == revision } }
 

@@ -223,7 +223,7 @@ final class NATSBlobs: BlobStore {
 
   func removeLog(_ epoch: Epoch) async throws(BlobError) {
     // In this order, since a log that is gone is not looked for again.
-    _ = try await api("STREAM.PURGE.\(Self.runs)", ["filter": .string(UTF8String("moai.k.\(epoch).*.*"))])
+    try await eraseParts(matching: "moai.k.\(epoch).*.*")
     _ = try await api("STREAM.DELETE.\(Self.stream(epoch))", [:])
   }
 
@@ -329,8 +329,36 @@ final class NATSBlobs: BlobStore {
   }
 
   func removeRun(_ run: UInt64, in epoch: Epoch) async throws(BlobError) {
-    _ = try await api(
-      "STREAM.PURGE.\(Self.runs)", ["filter": .string(UTF8String("moai.k.\(epoch).\(Self.hex(run, digits: 16)).*"))])
+    try await eraseParts(matching: "moai.k.\(epoch).\(Self.hex(run, digits: 16)).*")
+  }
+
+  /// Deletes parts one by one, which makes the servers overwrite them. A purge would leave their bytes in a file that
+  /// other swarms keep alive.
+  private func eraseParts(matching filter: String) async throws(BlobError) {
+    let subject = StateValue.string(UTF8String(filter))
+    var last: Int64 = 0
+    var isRefused = false
+    while let sequence = try await nextPart(matching: subject, after: last) {
+      last = sequence
+      do throws(BlobError) {
+        _ = try await api("STREAM.MSG.DELETE.\(Self.runs)", ["seq": .int(sequence)])
+      } catch .refused, .absent {
+        // The part is already gone, or an operator has set `deny_delete`.
+        isRefused = true
+      }
+    }
+    if isRefused { _ = try await api("STREAM.PURGE.\(Self.runs)", ["filter": subject]) }
+  }
+
+  private func nextPart(matching subject: StateValue, after sequence: Int64) async throws(BlobError) -> Int64? {
+    let ask: StateValue = ["seq": .int(sequence + 1), "next_by_subj": subject]
+    // Any replica can find a part without encoding it as JSON, but only the leader knows that there is none.
+    let answers = await connection.request(
+      "$JS.API.DIRECT.GET.\(Self.runs)", Array(JSONWriter.text(ask).utf8), milliseconds: Self.patience)
+    if let found = answers?.first?.sequence { return Int64(clamping: found) }
+    do throws(BlobError) {
+      return try await api("STREAM.MSG.GET.\(Self.runs)", ask)["message"]?["seq"]?.intValue
+    } catch .absent { return nil }
   }
 
   // MARK: Neighbours

@@ -32,15 +32,11 @@ enum Backup {
       try RunRows.removeUnnamed(path: path, in: copy)
       return .commit
     }
-    try leaveOutFreePages(of: copy)
+    try leaveOutUnusedSpace(of: copy)
   }
 
-  /// The source keeps the pages of what was deleted to use them again; in a copy they are ballast. Leaving them out is a
-  /// second copy, so a large file must have a tenth of them.
-  private static func leaveOutFreePages(of copy: Database) throws {
-    let pages = try Int.fetchOne(copy, sql: "PRAGMA page_count") ?? 0
-    let free = try Int.fetchOne(copy, sql: "PRAGMA freelist_count") ?? 0
-    guard free > 0, free * 10 >= pages || pages < 4096 else { return }
+  /// Rebuilds the copy from its rows. Unused space is ballast, and may have deleted content from an earlier release.
+  private static func leaveOutUnusedSpace(of copy: Database) throws {
     do {
       try copy.execute(sql: "VACUUM")
     } catch is DatabaseError {

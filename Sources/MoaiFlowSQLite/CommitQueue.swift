@@ -69,6 +69,16 @@ final class CommitQueue: Sendable {
     }.get()
   }
 
+  /// Runs `body` on the writing connection, in turn with the appends and outside any transaction.
+  func betweenCommits<Value: Sendable>(_ body: @escaping @Sendable (Database) -> Value) async throws(JournalError)
+    -> Value
+  {
+    try await withCheckedContinuation { (continuation: CheckedContinuation<Result<Value, JournalError>, Never>) in
+      let isQueued = enqueue(.other { continuation.resume(returning: .success($0.pool.writeWithoutTransaction(body))) })
+      if !isQueued { continuation.resume(returning: .failure(.closed)) }
+    }.get()
+  }
+
   /// The revision of the last committed entry, if it is known without asking the file.
   func knownHead(of swarm: SwarmRow) -> Revision? {
     tails.tail(of: swarm)?.head

@@ -7,7 +7,7 @@ import MoaiFlow
 struct DatabaseFile {
   static let fileName = "swarms.sqlite"
   /// Milliseconds to wait for other programs, which may look into the file; a backup tool may hold it for a moment.
-  private static let patience: CInt = 5_000
+  static let patience: CInt = 5_000
 
   let folder: String
   let path: String
@@ -92,6 +92,9 @@ struct DatabaseFile {
       let pool = try DatabasePool(path: DatabaseFile.literalName(path), configuration: configuration())
       try pool.writeWithoutTransaction { db in
         try requireDurableCommits(db)
+        if try Int.fetchOne(db, sql: "PRAGMA auto_vacuum") == 0 {
+          SQLiteFile(.database, of: db.sqliteConnection)?.scrubWrittenPages()
+        }
         try migrate(db)
         try Backup.renewEpochs(newEpoch: newEpoch, path: path, in: db)
         try db.inTransaction(.immediate) {
@@ -189,7 +192,7 @@ struct DatabaseFile {
     // A transaction whose rollback failed is rolled back by the next one; GRDB would stop the process instead.
     configuration.allowsUnsafeTransactions = true
     configuration.prepareDatabase { db in
-      try db.execute(sql: "PRAGMA cell_size_check = ON; PRAGMA trusted_schema = OFF")
+      try db.execute(sql: "PRAGMA cell_size_check = ON; PRAGMA trusted_schema = OFF; PRAGMA secure_delete = ON")
     }
     return configuration
   }

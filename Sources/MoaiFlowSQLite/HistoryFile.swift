@@ -65,6 +65,7 @@ private struct HistoryFile: HistoryIndex {
     try await open { db in
       // Pruned history must leave no trace in free pages (rule §4.10).
       try db.execute(sql: "PRAGMA synchronous = OFF; PRAGMA secure_delete = ON")
+      var isPruned = false
       try db.inTransaction(.immediate) {
         if try Int.fetchOne(db, sql: "PRAGMA user_version") == 0 { try HistoryFile.createTables(in: db) }
         let insert = try RawStatement(db, "INSERT OR REPLACE INTO record VALUES (?, ?, ?, ?)")
@@ -76,9 +77,12 @@ private struct HistoryFile: HistoryIndex {
             try row.bind(record.detail, at: 4)
           }
         }
-        try HistoryFile.update(coverage, horizon: horizon, in: db)
+        isPruned = try HistoryFile.prune(upTo: horizon, in: db)
+        if let coverage { try HistoryFile.update(coverage, in: db) }
         return .commit
       }
+      // Pages that are still in use can have copies of deleted rows.
+      if isPruned { try db.execute(sql: "VACUUM") }
     }
   }
 
@@ -94,13 +98,16 @@ private struct HistoryFile: HistoryIndex {
         """)
   }
 
-  private static func update(_ coverage: HistoryCoverage?, horizon: Revision, in db: Database) throws {
-    if horizon > 0, try Int64.fetchOne(db, sql: "SELECT horizon FROM coverage") ?? 0 < horizon {
-      try db.execute(
-        sql: "DELETE FROM record WHERE bucket <= ? AND revision <= ?; UPDATE coverage SET horizon = ?",
-        arguments: [horizon >> bucketBits, horizon, horizon])
-    }
-    guard let coverage else { return }
+  /// - Returns: whether the horizon has moved.
+  private static func prune(upTo horizon: Revision, in db: Database) throws -> Bool {
+    guard horizon > 0, try Int64.fetchOne(db, sql: "SELECT horizon FROM coverage") ?? 0 < horizon else { return false }
+    try db.execute(
+      sql: "DELETE FROM record WHERE bucket <= ? AND revision <= ?; UPDATE coverage SET horizon = ?",
+      arguments: [horizon >> bucketBits, horizon, horizon])
+    return true
+  }
+
+  private static func update(_ coverage: HistoryCoverage, in db: Database) throws {
     try db.execute(
       sql: "UPDATE coverage SET after = ?, through = ?, chain = ?",
       arguments: [coverage.after, coverage.through, Int64(bitPattern: coverage.chain)])

@@ -17,6 +17,7 @@ final class OpenFile: Sendable {
   private let settling = Mutex<[Int64: Task<Void, Never>]>([:])
   /// Of those who put a swarm's checkpoints in order: two at once could write older records over newer ones.
   let turns = SwarmTurns()
+  private let logEraser = LogEraser()
 
   private init(path: String, access: Access) {
     self.path = path
@@ -107,6 +108,13 @@ final class OpenFile: Sendable {
   /// Removes what deleted and half restored swarms left behind.
   func removeDiscarded() async throws(JournalError) {
     while try await writer().change({ try Discarded.removeSome(in: $0.db) }) {}
+    try await emptyLog()
+  }
+
+  /// Removes the bytes of deleted rows from the WAL and the database. The cost depends only on the WAL's size.
+  func emptyLog() async throws(JournalError) {
+    _ = try await writer().settle()
+    try await logEraser.emptyLog(of: self)
   }
 
   func knownHead(of swarm: SwarmRow) throws(JournalError) -> Revision? {

@@ -47,6 +47,9 @@ struct SQLiteFile {
     return methods.xFileSize?(file, &size) == SQLITE_OK ? size : nil
   }
 
+  /// Passes all later writes through ``PageScrubber``.
+  func scrubWrittenPages() { PageScrubber.install(in: file) }
+
   /// Hands everything that was written to the disk; returns SQLite's code.
   func sync() -> CInt { methods.xSync?(file, SQLITE_SYNC_FULL) ?? SQLITE_IOERR }
 

@@ -101,9 +101,13 @@ extension SQLiteJournal {
       try RunRows.release(runs, of: swarm, path: path, in: transaction.db)
     }
     // What a crash leaves here goes after the next time.
+    try await removeReleasedRuns()
+    return bits
+  }
+
+  func removeReleasedRuns() async throws(JournalError) {
     while try await file.writer().tidy({ [swarm, path = file.path] transaction in
       try RunRows.removeOne(of: swarm, path: path, in: transaction.db)
     }) {}
-    return bits
   }
 }

@@ -127,3 +127,15 @@ public final class SQLiteJournal: Journal {
     }
   }
 }
+
+extension SQLiteJournal: ErasingJournal {
+  /// The store erases leftovers when it opens a journal.
+  package var hasUnerasedBytes: Bool { false }
+
+  package func eraseTrimmed() async throws(JournalError) {
+    try await settleRuns()
+    try await removeReleasedRuns()
+    while try await removeSomeLeftovers() {}
+    try await file.emptyLog()
+  }
+}
