@@ -41,6 +41,12 @@ extension HubClient {
     }
   }
 
+  /// Deletes a swarm's history. It is not retried, because a second trim would delete newer history too.
+  package func trim(_ swarm: SwarmName) async throws(SwarmError) -> TrimReport {
+    let call = HubCall(.post, ["v1", "swarms", swarm.description, "trim"], wait: .seconds(600), marks: ["horizon"])
+    return try await transport.once(call).reading { try TrimReport.form.read($0) }
+  }
+
   /// Saves a copy of all the hub's swarms as one file, which must not be there; returns its bytes. It appears when it is whole.
   ///
   /// - Parameter path: the file, or a folder, which may be new if the path ends in `/`; there it is `swarms.sqlite`.

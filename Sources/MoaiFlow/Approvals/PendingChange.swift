@@ -41,6 +41,9 @@ package struct PendingChange: Sendable, Hashable {
     self.init(items: (writes + plan.checks).map(\.json), keys: Set(writes.map(\.key)).sorted(), sights: sights)
   }
 
+  /// The change without any content, for a proposal that is decided.
+  var erased: PendingChange { PendingChange(items: [], keys: keys, sights: [:]) }
+
   func job() throws(SwarmError) -> DocumentJob {
     do {
       let requests = try items.map { json throws(WireError) in try WriteRequest(json: json, at: .root) }

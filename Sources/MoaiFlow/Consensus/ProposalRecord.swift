@@ -4,11 +4,11 @@ import MoaiCRDT
 public struct ProposalRecord: Sendable, Hashable {
   public let specification: ProposalSpecification
   /// What is written on approval, in the form that applies without history.
-  package let writes: [KeyWrite]
+  package private(set) var writes: [KeyWrite]
   /// The change that is planned and made on approval. A proposal with a change has no ``writes``.
   private(set) var change: PendingChange?
   /// The value that it proposes for its subject, where it has a fallback.
-  public let proposed: StateValue?
+  public private(set) var proposed: StateValue?
   public let author: AgentID
   /// Journal time, in milliseconds since 1970; so are all instants here.
   public let openedAt: Int64
@@ -26,7 +26,7 @@ public struct ProposalRecord: Sendable, Hashable {
   /// The last entry that changed it.
   public internal(set) var revision: Revision
   /// About what it takes in memory, in bytes, without its electorate.
-  private(set) var weight: Int
+  private(set) var weight = 0
 
   /// When its time is over.
   public var deadline: Int64 { Deadlines.after(openedAt, specification.timeoutMilliseconds) }
@@ -43,9 +43,6 @@ public struct ProposalRecord: Sendable, Hashable {
     self.specification = specification
     self.writes = writes
     self.change = change
-    var writer = ByteWriter()
-    writer.keyWrites(writes)
-    weight = specification.body.encodedSize + writer.bytes.count + (proposed?.encodedSize ?? change?.bytes ?? 0) + 256
     self.proposed = proposed
     self.author = author
     self.electorate = electorate
@@ -53,6 +50,24 @@ public struct ProposalRecord: Sendable, Hashable {
     openedAt = time
     tally = Tally(missing: 0)
     tally.missing = electorate.reduce(0) { $0 + weight(of: $1) }
+    weight = measuredWeight
+  }
+
+  private var measuredWeight: Int {
+    var writer = ByteWriter()
+    writer.keyWrites(writes)
+    return specification.body.encodedSize + writer.bytes.count + (proposed?.encodedSize ?? change?.bytes ?? 0) + 256
+  }
+
+  /// A settled proposal without the values of keys that it has read or written (rule §6.7).
+  var erased: ProposalRecord {
+    var record = self
+    record.writes = []
+    record.change = change?.erased
+    record.proposed = proposed.map { _ in .null }
+    if let end { record.end?.verdict = end.verdict.redacted }
+    record.weight = record.measuredWeight
+    return record
   }
 
   /// Whether it is open, or its fallback waits for others about the same.

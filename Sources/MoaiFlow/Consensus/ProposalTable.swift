@@ -120,6 +120,20 @@ struct ProposalTable: Sendable {
     forgetOldest()
   }
 
+  /// Removes the values of keys from the proposals that were settled between two revisions.
+  mutating func eraseWrites(after start: Revision, upTo end: Revision) {
+    for id in ended {
+      guard let record = proposals[id], !record.isUnsettled, record.revision > start, record.revision <= end else {
+        continue
+      }
+      let erased = record.erased
+      guard erased != record else { continue }
+      endedBytes += erased.weight - record.weight
+      proposals[id] = erased
+      dirty.insert(id)
+    }
+  }
+
   /// Says for what a fallback waits.
   mutating func leave(_ id: ProposalID, waitingFor other: ProposalID) {
     proposals[id]?.end?.verdict.reason = .waits(other)

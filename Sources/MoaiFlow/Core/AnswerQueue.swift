@@ -37,6 +37,11 @@ struct AnswerQueue: Sendable {
     return offset < count && ring[place(offset)].answer.revision == revision
   }
 
+  /// Whether the last checkpoint holds one of these answers.
+  func isSaved(_ answer: RememberedAnswer) -> Bool {
+    saved >= next || answer.revision < ring[place(max(0, saved - forgotten))].answer.revision
+  }
+
   subscript(id: CommandID, mark mark: UInt32) -> RememberedAnswer? {
     numbers.offset(from: forgotten, mark: mark) { ring[place($0)].id == id }.map { ring[place($0)].answer }
   }
@@ -72,9 +77,26 @@ struct AnswerQueue: Sendable {
     return (oldest.revision, forgotten <= saved)
   }
 
-  /// Takes out the answers to writes up to a revision, oldest first.
-  mutating func removeWrites(upTo horizon: Revision) -> [(id: CommandID, remembered: RememberedAnswer, isSaved: Bool)] {
-    func goes(_ answer: RememberedAnswer) -> Bool { answer.revision <= horizon && answer.isOfWrite }
+  /// Removes the quoted values from the answers between two revisions, and returns the commands whose answers changed.
+  mutating func redact(after start: Revision, upTo end: Revision) -> [CommandID] {
+    var changed: [CommandID] = []
+    let first = (0..<count).partitioningIndex { ring[place($0)].answer.revision > start }
+    for offset in first..<count {
+      let index = place(offset)
+      guard ring[index].answer.revision <= end else { break }
+      guard let redacted = ring[index].answer.redacted else { continue }
+      bytes += redacted.size - ring[index].answer.size
+      ring[index].answer = redacted
+      changed.append(ring[index].id)
+    }
+    return changed
+  }
+
+  /// Takes out the matching answers up to a revision, oldest first.
+  mutating func remove(upTo horizon: Revision, where matches: (RememberedAnswer) -> Bool) -> [(
+    id: CommandID, remembered: RememberedAnswer, isSaved: Bool
+  )] {
+    func goes(_ answer: RememberedAnswer) -> Bool { answer.revision <= horizon && matches(answer) }
     let all = items(from: forgotten)
     var kept = AnswerQueue()
     // Those that come after the horizon keep their numbers.

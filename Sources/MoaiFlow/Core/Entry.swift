@@ -18,6 +18,8 @@ public struct Entry: Sendable, Hashable {
   package var sentAt: Int64?
   /// Set if the writer saw an empty journal. As the first entry, it gives the swarm the size limit of 8 MiB (rule §2.1).
   package var startsLargeSwarm = false
+  /// Set if the entry writes a key that can expire. A write that changes nothing then renews the key too (rule §4.1).
+  package var renewsKeys = false
 
   /// Why the agent failed, in an entry that declares a failure. Nil in the entries of earlier releases.
   package var failureCause: FailureCause?
@@ -59,7 +61,8 @@ extension Entry {
 
   /// The records that the entry removes, in addition to the history.
   package var release: HorizonRelease {
-    command.movesHorizon ? HorizonRelease(rawValue: version) ?? .nothing : .nothing
+    if case .erasure(let erasure) = action { return erasure.release }
+    return command.movesHorizon ? HorizonRelease(rawValue: version) ?? .nothing : .nothing
   }
 
   /// Whether an offline replica's removal also covers writes that reach the journal later (rule §5.6).

@@ -9,6 +9,7 @@ extension Entry.Action {
     case submission = 3
     case approval = 4
     case suspension = 5
+    case erasure = 6
   }
 
   /// The optional terms of a write.
@@ -59,6 +60,9 @@ extension Entry.Action {
       begin(.suspension)
       writer.list(copies) { $1.fixed64($0.rawValue) }
       writer.fixed64(stream)
+    case .erasure(let erasure):
+      begin(.erasure)
+      erasure.encode(into: &writer)
     case .command, .conflict, .copies, .settingsChange, .notificationClaim, .agentSweep:
       preconditionFailure("this action has an earlier version")
     }
@@ -81,6 +85,7 @@ extension Entry.Action {
     case .submission: self = .submission(try Command(from: &reader), try reader.pendingChanges())
     case .approval: self = .approval(try Command(from: &reader), try ApprovalPlan(from: &reader))
     case .suspension: self = .copies(.suspend(try reader.copyIDs(), stream: try reader.fixed64("copy.stream")), nil)
+    case .erasure: self = .erasure(try Erasure(from: &reader))
     case nil: throw reader.failure(.malformed("\(number) is not an action"), "entry.action")
     }
     guard flags == Flags(of: self), fitsItsCommand else {
@@ -95,7 +100,7 @@ extension Entry.Action {
       changes.count == 1 && changes[0] != nil && writes.isEmpty && specification.allowsChange
     case .submission(.question(.ask(let question, _), _), let changes): changes.count == question.choices.count
     case .approval(.consensus(.propose, _), _), .approval(.question(.ask, _), _): false
-    case .approval(.consensus, _), .approval(.question, _), .failedCheck, .copies: true
+    case .approval(.consensus, _), .approval(.question, _), .failedCheck, .copies, .erasure: true
     default: false
     }
   }

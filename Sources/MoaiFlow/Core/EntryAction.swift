@@ -23,6 +23,8 @@ extension Entry {
     indirect case submission(Command, [PendingChange?])
     /// A vote, an answer or a decision that approves a change, with the planned result of that change.
     indirect case approval(Command, ApprovalPlan)
+    /// Moves the horizon, and removes earlier content from the state (rule §6.7).
+    case erasure(Erasure)
     /// Claims a notification by using up its command ID, so that only one process delivers it.
     case notificationClaim
     /// Removes the records and names of agents that left long ago (rule §7.8).
@@ -55,6 +57,7 @@ extension Entry.Action {
     case .command(let command), .write(let command, _), .settingsChange(let command, _),
       .submission(let command, _), .approval(let command, _):
       command
+    case .erasure(let erasure): .journal(.trim(to: erasure.horizon))
     case .conflict(let conflict): .state(.write(conflict.checks))
     case .copies, .failedCheck, .notificationClaim, .agentSweep: .journal(.tick)
     }
@@ -66,7 +69,7 @@ extension Entry.Action {
     case .write(_, let terms): terms.copyEdit
     case .conflict(let conflict): conflict.copyEdit
     case .copies(_, let edit): edit
-    case .command, .settingsChange, .failedCheck, .submission, .approval, .notificationClaim, .agentSweep: nil
+    case .command, .settingsChange, .failedCheck, .submission, .approval, .erasure, .notificationClaim, .agentSweep: nil
     }
   }
 
@@ -75,7 +78,9 @@ extension Entry.Action {
     switch self {
     case .write(_, let terms): terms.settles
     case .conflict(let conflict): conflict.replaces
-    case .command, .copies, .settingsChange, .failedCheck, .submission, .approval, .notificationClaim, .agentSweep: nil
+    case .command, .copies, .settingsChange, .failedCheck, .submission, .approval, .erasure, .notificationClaim,
+      .agentSweep:
+      nil
     }
   }
 

@@ -26,8 +26,10 @@ extension Entry {
   static let settingsChangeVersion: UInt64 = 11
   /// The version of an entry that names its action with a tag. It has the rules of version 9.
   ///
-  /// Only an entry with checks, or one that submits or approves a change or suspends copies, has this version.
+  /// Only an entry that no earlier version can express has this version.
   static let taggedVersion: UInt64 = 12
+  /// The version that marks an entry with ``renewsKeys``. The entry's own version follows it.
+  private static let renewalVersion: UInt64 = 13
 
   /// The most bytes that an entry has beside its command.
   static let frameBytes = 336
@@ -40,6 +42,7 @@ extension Entry {
       writer.signed(sentAt)
     }
     if startsLargeSwarm { writer.varint(Entry.largeSwarmVersion) }
+    if renewsKeys { writer.varint(Entry.renewalVersion) }
     writer.varint(version)
     writer.string(author.name.string)
     writer.bool(via != nil)
@@ -70,6 +73,8 @@ extension Entry {
     }
     let startsLargeSwarm = version == Entry.largeSwarmVersion
     if startsLargeSwarm { version = try reader.varint("entry.version") }
+    let renewsKeys = version == Entry.renewalVersion
+    if renewsKeys { version = try reader.varint("entry.version") }
     guard version <= Entry.taggedVersion, version != Entry.largeSwarmVersion else {
       throw reader.failure(.unknownVersion(version), "entry.version")
     }
@@ -88,6 +93,7 @@ extension Entry {
     self.init(author: author, via: via, id: id, requestHash: hash, action: action, version: version)
     self.sentAt = sentAt
     self.startsLargeSwarm = startsLargeSwarm
+    self.renewsKeys = renewsKeys
     self.failureCause = failureCause
   }
 }
@@ -140,7 +146,7 @@ extension Entry.Action {
     case .copies(.suspend, _): return Entry.taggedVersion
     case .copies, .agentSweep: return Entry.copyRulesVersion
     case .settingsChange: return Entry.settingsChangeVersion
-    case .failedCheck, .submission, .approval: return Entry.taggedVersion
+    case .failedCheck, .submission, .approval, .erasure: return Entry.taggedVersion
     case .notificationClaim: return 0
     }
   }
@@ -162,7 +168,8 @@ extension Entry.Action {
     case .write(_, let terms): verdicts = terms.verdicts
     case .conflict(let recorded): conflict = recorded
     case .copies(let command, _): copyCommand = command
-    case .command, .settingsChange, .failedCheck, .submission, .approval, .notificationClaim, .agentSweep: break
+    case .command, .settingsChange, .failedCheck, .submission, .approval, .erasure, .notificationClaim, .agentSweep:
+      break
     }
     writer.optionalRevision(settles)
     writer.maybe(conflict) { conflict, writer in

@@ -111,6 +111,19 @@ struct RememberedAnswer: Sendable {
     }
   }
 
+  /// The answer without the values that it quotes, or nil if it quotes none.
+  var redacted: RememberedAnswer? {
+    switch kept {
+    case .changed, .unchanged: return nil
+    case .encoded, .completion, .whole:
+      let result = outcome.result
+      let redacted = result.redacted
+      guard redacted != result else { return nil }
+      return RememberedAnswer(
+        requestHash: requestHash, outcome: Outcome(revision: revision, result: redacted), time: time)
+    }
+  }
+
   /// When the command is forgotten.
   var endOfWindow: Int64 { Deadlines.after(time, RememberedCommands.window) }
 }

@@ -31,6 +31,8 @@ struct RememberedCommands: Sendable {
   private var removed: [Revision] = []
   /// Commands that the last checkpoint holds in a form that is not written any more; the next one has them anew.
   private var outdated: [Key] = []
+  /// Commands whose answers were redacted since the last checkpoint.
+  private var redacted: [Key] = []
   /// Whether other processes save checkpoints, too. Then any command may be in the newest one, and has to be taken out of the next.
   var isShared = false
   /// Those of which only is known that they were there.
@@ -75,10 +77,14 @@ struct RememberedCommands: Sendable {
   /// Lets go of what was answered to writes up to `horizon`; that they were done stays known for as long as it would have
   /// been (rule §4.11). Looks at every command that is remembered.
   mutating func spendWrites(upTo horizon: Revision, deadlines: inout Deadlines) {
+    spend(upTo: horizon, deadlines: &deadlines, where: \.isOfWrite)
+  }
+
+  mutating func spend(upTo horizon: Revision, deadlines: inout Deadlines, where matches: (RememberedAnswer) -> Bool) {
     var fingerprints: [UInt64] = []
     var until = Int64.min
     for agent in AgentIndex(0)..<AgentIndex(memories.count) {
-      let gone = memories[Int(agent)].removeWrites(upTo: horizon)
+      let gone = memories[Int(agent)].remove(upTo: horizon, where: matches)
       guard !gone.isEmpty else { continue }
       for command in gone where isShared || command.isSaved { removed.append(command.remembered.revision) }
       for command in gone.suffix(SpentCommands.perAgent) {
@@ -89,6 +95,13 @@ struct RememberedCommands: Sendable {
     }
     spent.add(fingerprints, until: until, at: horizon)
     scheduleForgettingOfSpent(&deadlines)
+  }
+
+  /// Removes the quoted values from the answers between two revisions.
+  mutating func redact(after start: Revision, upTo end: Revision) {
+    for agent in memories.indices {
+      redacted += memories[agent].redact(after: start, upTo: end).map { Key(agent: AgentIndex(agent), id: $0) }
+    }
   }
 
   mutating func noteSpentSaved(at horizon: Revision) { spent.noteSaved(at: horizon) }
@@ -124,12 +137,17 @@ extension RememberedCommands: CheckpointedTable {
   struct Changes: Sendable {
     fileprivate let removed: [Revision]
     fileprivate let outdated: [Key]
+    fileprivate let redacted: [Key]
     fileprivate let savedBefore: [Int]
   }
 
   mutating func save(into checkpoint: inout CheckpointDraft) -> Changes {
     defer { (removed, outdated) = ([], []) }
-    let changes = Changes(removed: removed, outdated: outdated, savedBefore: memories.map(\.saved))
+    let changes = Changes(removed: removed, outdated: outdated, redacted: redacted, savedBefore: memories.map(\.saved))
+    for key in exchange(&redacted, with: []) {
+      guard let command = self[key], memories[Int(key.agent)].isSaved(command) else { continue }
+      checkpoint.put(CheckpointTable.commands, command.revision.bytes, command.encoded(as: key))
+    }
     for agent in memories.indices {
       for (id, command) in memories[agent].items(from: memories[agent].saved) {
         let bytes = command.encoded(as: Key(agent: AgentIndex(agent), id: id))
@@ -147,6 +165,7 @@ extension RememberedCommands: CheckpointedTable {
     for agent in changes.savedBefore.count..<memories.count { memories[agent].saved = 0 }
     removed.append(contentsOf: changes.removed)
     outdated.append(contentsOf: changes.outdated)
+    redacted.append(contentsOf: changes.redacted)
   }
 
   mutating func markAllChanged() {

@@ -138,15 +138,6 @@ extension SwarmState {
     for restore in checkpoint.restorations { restore(&self) }
   }
 
-  /// Turns the checkpoint that was saved at this revision into what the next entry leaves of it, if that one moves the
-  /// horizon to here. Nil if that is the same. O(records)
-  func checkpointAfterRelease(_ release: HorizonRelease) -> CheckpointUpdate? {
-    var copy = self
-    copy.letGo(release, upTo: revision)
-    let update = copy.prepareCheckpoint().update
-    return update.upserted.isEmpty && update.removed.isEmpty ? nil : update
-  }
-
   /// All records, as if nothing had been saved yet: for comparing and copying.
   package func wholeCheckpoint() -> CheckpointUpdate {
     var copy = self

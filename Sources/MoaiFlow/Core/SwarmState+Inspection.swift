@@ -10,6 +10,11 @@ extension SwarmState {
   /// Whether there is anything of the key, be it that it was deleted (rule §4.10).
   package func remembers(_ key: StateKey) -> Bool { state.keys.slot(of: key) != nil }
 
+  /// Whether the response to an agent's entry is stored.
+  package func storesResponse(to revision: Revision, of agent: AgentID) -> Bool {
+    agents.number(of: agent).map { remembered.contains(revision: revision, by: $0) } ?? false
+  }
+
   package var taskStates: [TaskID: TaskState] { tasks.tasks.mapValues(\.state) }
 
   package func notes(of task: TaskID) -> [String] { tasks[task]?.notes.map(\.text) ?? [] }

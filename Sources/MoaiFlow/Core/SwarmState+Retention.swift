@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// Keys that go because nobody changed them for as long as their policy keeps them (rule §4.1).
+/// Keys that go because nobody wrote them for as long as their policy keeps them (rule §4.1).
 extension SwarmState {
   /// Until when the key is kept; nil: without an end.
   private func endOfRetention(_ slot: Int) -> Int64? {
@@ -8,7 +8,29 @@ extension SwarmState {
     guard !row.record.isDeleted,
       let idle = settings.settings.policy(for: state.keys.id(of: slot))?.idleMilliseconds
     else { return nil }
-    return Deadlines.after(row.record.header.timestamp.milliseconds, idle)
+    let renewedAt = state.renewals[state.keys.id(of: slot)] ?? .min
+    return Deadlines.after(max(row.record.header.timestamp.milliseconds, renewedAt), idle)
+  }
+
+  func writesExpiringKey(_ entry: Entry) -> Bool {
+    guard settings.deletesIdleKeys else { return false }
+    let writes = entry.command.delta?.writes ?? entry.command.writesThatMayBeDocuments ?? []
+    return writes.contains { settings.settings.policy(for: $0.key)?.idleMilliseconds != nil }
+  }
+
+  /// Restarts the idle time of the keys that an accepted entry wrote without changing them.
+  mutating func renewKeys(after result: Outcome.Result) {
+    let results: [KeyResult]
+    switch result {
+    case .state(let outcome), .replica(.merged(let outcome)): results = outcome.keys
+    case .task(.completed(_, let keys)): results = keys
+    default: return
+    }
+    for result in results where !result.changed {
+      guard let slot = state.keys.slot(of: result.key), endOfRetention(slot) != nil else { continue }
+      state.renewals[result.key] = time
+      state.keys.markDirty(slot)
+    }
   }
 
   /// Sets the deadlines of keys that an entry has changed. A key that has one keeps it: it looks again when it fires.
@@ -57,9 +79,10 @@ extension SwarmState {
   /// Lets go of what an entry says that moves the horizon (rules §4.10, §4.11).
   ///
   /// Before the time of the entry has passed, and without a trace in the chain hash: so the checkpoint before the entry may
-  /// be without it already (``checkpointAfterRelease(_:)``).
+  /// be without it already (``erasedCheckpoint(_:)``).
   mutating func letGo(by entry: Entry) {
     guard case .journal(.trim(let to)) = entry.command, to < revision else { return }
+    if case .erasure(let erasure) = entry.action { return erase(erasure) }
     letGo(entry.release, upTo: max(to, horizon.revision))
   }
 

@@ -105,6 +105,7 @@ package struct SwarmState: Sendable {
           .init(requestHash: entry.requestHash, outcome: outcome, time: time), as: key, deadlines: &deadlines)
       }
     }
+    if entry.renewsKeys, !outcome.isRepeat { renewKeys(after: outcome.result) }
     extendChain(payloadHash: payloadHash, appendedAt: appendedAt, outcome: outcome)
     return Applied(
       outcome: outcome, author: entry.author, timestamp: timestamp, decidedWrites: decidedWrites,
@@ -201,6 +202,7 @@ package struct SwarmState: Sendable {
         return try execute(command, of: entry, in: &transaction, expired: expired, event: &event)
       case .conflict(let conflict): throw try record(conflict, by: entry.author, in: &transaction)
       case .copies(let command, _): try apply(command, by: entry.author)
+      case .erasure(let erasure): try horizon.move(to: erasure.horizon, by: revision)
       case .agentSweep: apply(agentSweep(at: time))
       case .notificationClaim: break
       }

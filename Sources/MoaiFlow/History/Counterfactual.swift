@@ -42,7 +42,9 @@ struct Counterfactual {
       guard let timeline = scan.timelines[key] else { continue }
       var course = Course(timeline: timeline, counts: counts)
       if let slot = scan.start.state.keys.slot(of: key) {
-        let record = scan.start.state.keys[slot].record
+        var record = scan.start.state.keys[slot].record
+        // A rewind must not bring back what an erasure has removed since.
+        record.dropHiddenWrites(upTo: scan.end.horizon.revision, agents: agents)
         course.incarnation = record.isDeleted ? nil : record.header.created
         _ = table.keys.insert(record, id: key)
       }

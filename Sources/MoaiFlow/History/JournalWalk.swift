@@ -67,7 +67,7 @@ extension Entry {
     switch action {
     case .command(let command), .write(let command, _): command.facet.writes
     case .conflict(let conflict): conflict.checks
-    case .copies, .settingsChange, .failedCheck, .submission, .approval, .notificationClaim, .agentSweep: []
+    case .copies, .settingsChange, .failedCheck, .submission, .approval, .erasure, .notificationClaim, .agentSweep: []
     }
   }
 }

@@ -36,6 +36,7 @@ extension SwarmMachine {
   ) -> CommandQueue.Item {
     var entry = entry
     entry.startsLargeSwarm = core.revision == 0
+    entry.renewsKeys = core.writesExpiringKey(entry)
     if stalenessLimit != nil { entry.sentAt = instant.wall - lead + lag - overdue }
     return CommandQueue.Item(entry: entry, payload: entry.encoded(), readsBack: readsBack, reply: reply)
   }

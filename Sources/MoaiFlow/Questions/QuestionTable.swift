@@ -88,6 +88,19 @@ struct QuestionTable: Sendable {
     }
   }
 
+  /// Removes the quoted values from the reasons why answers up to the horizon were not applied.
+  mutating func redactReasons(upTo horizon: Revision) {
+    for id in ended {
+      guard let record = records[id], record.revision <= horizon, let end = record.end,
+        end.reason?.redacted != end.reason
+      else { continue }
+      records[id]?.end = Question.End(
+        state: end.state, answer: end.answer, person: end.person, time: end.time, isApplied: end.isApplied,
+        reason: end.reason?.redacted)
+      dirty.insert(id)
+    }
+  }
+
   // MARK: Looking
 
   /// What an agent asked and has ended after a revision. O(questions ended since).

@@ -57,6 +57,16 @@ struct RecentChanges: Sendable {
     changes.removeSubrange(..<kept)
   }
 
+  /// Forgets the changes up to a revision, and returns whether there were any.
+  mutating func forget(upTo horizon: Revision) -> Bool {
+    let count = firstIndex(after: horizon)
+    guard count > 0 else { return false }
+    reach = changes[count - 1].revision
+    bytes -= changes[..<count].reduce(0) { $0 + $1.size }
+    changes = Array(changes[count...])
+    return true
+  }
+
   /// What each part changed after `revision` showed at `revision`, or nil if that is out of reach.
   func shown(at revision: Revision) -> [Part: StateValue?]? {
     guard revision >= reach else { return nil }

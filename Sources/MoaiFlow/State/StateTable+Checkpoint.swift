@@ -26,6 +26,7 @@ extension StateTable: SlotTable {
     row.record.contents.encode(into: &writer)
     row.record.recent.encode(into: &writer)
     writer.varint(UInt64(row.record.touchedAt))
+    if let renewedAt = renewals[keys.id(of: slot)] { writer.signed(renewedAt) }
     return writer.bytes
   }
 
@@ -64,6 +65,7 @@ extension StateTable: SlotTable {
       throw reader.failure(
         .malformed("the key changed at \(revision), but was last touched at \(touchedAt)"), "key.touched_at")
     }
+    if !reader.isAtEnd { renewals[key] = try reader.signed("key.renewed_at") }
     let header = KeyRecord.Header(
       type: type, strategy: strategy, created: created, createdAt: createdAt, version: version, agent: agent,
       timestamp: timestamp,

@@ -23,9 +23,6 @@ extension StateTable {
     for slot in deleted.sorted(by: { keys[$0].record.touchedAt < keys[$1].record.touchedAt }) { bury(slot) }
   }
 
-  /// Whether a deletion at or before `horizon` is still remembered.
-  func remembersDeletions(upTo horizon: Revision) -> Bool { burials.hasPlace(upTo: horizon) }
-
   /// Forgets the keys whose deletion lies at or before `horizon`. Costs what goes.
   mutating func forgetDeletions(upTo horizon: Revision) -> [ForgottenKey] {
     var forgotten: [ForgottenKey] = []
@@ -34,6 +31,7 @@ extension StateTable {
       let slot = Int(place.slot)
       forgotten.append(ForgottenKey(slot: slot, key: keys.id(of: slot), type: keys[slot].record.header.type))
       lastForgotten = max(lastForgotten, keys[slot].revision)
+      renewals[keys.id(of: slot)] = nil
       keys.remove(slot, leaving: .none)
       order.remove(slot)
     }

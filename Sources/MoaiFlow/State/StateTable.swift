@@ -12,6 +12,8 @@ struct StateTable: Sendable {
   var liveKeys = 0
   /// The last deletion that is forgotten. Checkpoints do not tell: in a state that was loaded it is the last that may be.
   var lastForgotten: Revision = 0
+  /// The journal time of the last write that renewed an expiring key without changing it. Few keys have one.
+  var renewals: [StateKey: Int64] = [:]
   /// The keys that the current entry replaced with a new incarnation, without a deletion that readers see.
   var replacedKeys: Set<StateKey> = []
   /// The edits that the current entry has hidden or ignored.

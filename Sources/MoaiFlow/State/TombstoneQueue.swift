@@ -40,8 +40,6 @@ struct TombstoneQueue: Sendable {
     return places[head]
   }
 
-  func hasPlace(upTo horizon: Revision) -> Bool { head < places.count && places[head].revision <= horizon }
-
   mutating func dropOutdated(isCurrent: (Place) -> Bool) {
     places = places[head...].filter(isCurrent)
     head = 0

@@ -54,3 +54,12 @@ extension HistoryRetention {
     return true
   }
 }
+
+extension HorizonPlan.Kept {
+  init(_ checkpoint: CheckpointHeader) throws(JournalError) {
+    revision = checkpoint.revision
+    do { time = try checkpoint.time() } catch {
+      throw .corrupt(revision: checkpoint.revision, "its checkpoint cannot be read: \(error)")
+    }
+  }
+}

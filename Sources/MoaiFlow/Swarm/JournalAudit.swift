@@ -100,6 +100,13 @@ package struct JournalAudit: Sendable {
   ) async {
     let before = problems
     await compareRecords(checkpoint, with: replayed, journal)
+    if problems != before, let erasure = await JournalAudit.erasure(after: checkpoint.revision, in: journal) {
+      // A trim erases its checkpoint before it makes that the floor.
+      var erased = replayed
+      erased.erase(erasure)
+      problems = before
+      await compareRecords(checkpoint, with: erased, journal)
+    }
     if problems == before {
       do {
         _ = try await SwarmState.loading(from: journal, upTo: checkpoint.revision)
@@ -111,6 +118,12 @@ package struct JournalAudit: Sendable {
     if problems != before, let kept = try? await journal.checkpoints(), !kept.contains(checkpoint) {
       (problems, hasMissedOne) = (before, true)
     }
+  }
+
+  private static func erasure(after revision: Revision, in journal: any Journal) async -> Erasure? {
+    let next = try? await journal.page(after: revision, upTo: revision + 1).first?.entry(after: revision)
+    guard case .erasure(let erasure)? = next?.action, erasure.horizon == revision else { return nil }
+    return erasure
   }
 
   private mutating func compareRecords(

@@ -129,6 +129,7 @@ extension Swarm {
     do throws(SwarmError) {
       let anew = try await SwarmMachine(name, from: journal, options: options)
       step { $0.replace(with: anew.core, checkpoint: anew.checkpointRevision, floor: anew.floor) }
+      await options.historyIndexer?.flush()
     } catch {
       throw JournalError(reading: error)
     }
@@ -169,12 +170,13 @@ extension Swarm {
 
   // MARK: Time
 
-  /// Settles expired proposals and questions, and appends a tick if another deadline is due in an idle swarm. Any hub
-  /// may call this at any rate, because journal time decides (rule §1.6).
+  /// Settles expired proposals and questions, and appends a tick if another deadline is due in an idle swarm. Then starts
+  /// to erase expired history. Any hub may call this at any rate, because journal time decides (rule §1.6).
   ///
   /// - Parameter now: this process's wall clock, in milliseconds since 1970.
   package func tickIfDue(now: Int64) async throws(SwarmError) {
     guard machine.stopped == nil, !step({ $0.isStale }) else { return }
+    defer { enforceRetentionIfDue(now: now) }
     await endDoubtIfIdle()
     try await settleDue(now: now)
     guard let tick = step({ $0.tick(at: now) }) else { return }

@@ -45,6 +45,12 @@ public actor Swarm {
   nonisolated let copyLink = Mutex(WeakReference<CopyLink>())
   /// Deletes the entries behind the horizon.
   var trimming: Task<Void, Never>?
+  /// The journal's checkpoints as they were last read. They are current only if history has a time limit.
+  var keptCheckpoints: [HorizonPlan.Kept] = []
+  /// Whether the engine has yet to erase the bytes before the floor.
+  var owesErasure = false
+  /// The wall-clock time before which retention makes no further attempt.
+  var retentionRetryAt = Int64.min
   /// Set while a waiting caller depends on a deadline.
   var alarm: Alarm
   /// The tasks that follow other hubs' entries and gossip.
@@ -134,7 +140,7 @@ public actor Swarm {
       machine.supervisedAt = machine.instant
       machine.trustHolders()
     }
-    await finishTrimming()
+    await resumeRetention()
     step { $0.consultRules() }
   }
 
@@ -177,8 +183,9 @@ public actor Swarm {
     let saved: Result<Void, SwarmError>
     do throws(SwarmError) { saved = .success(try await saveCheckpoint()) } catch { saved = .failure(error) }
     await options.historyIndexer?.flush()
-    // Trimming resumes after the next open.
-    trimming?.cancel()
+    step { $0.closeCaches() }
+    // Trimming resumes after the next open, which may be too late for a time limit.
+    if machine.retention.milliseconds == nil { trimming?.cancel() }
     await trimming?.value
     do { try await ownedStore?.close() } catch { throw SwarmError(error) }
     try saved.get()

@@ -27,7 +27,8 @@ extension Entry {
     switch action {
     case .copies(let command, _): fields.add("copies", command.json)
     // Released programs read these as their released commands.
-    case .command, .write, .conflict, .settingsChange, .failedCheck, .submission, .approval, .notificationClaim,
+    case .command, .write, .conflict, .settingsChange, .failedCheck, .submission, .approval, .erasure,
+      .notificationClaim,
       .agentSweep:
       fields.add(command.facet.name, command.facet.json)
     }
@@ -48,7 +49,7 @@ extension Entry {
   var summary: String {
     switch action {
     case .write(.replica(.delta(let delta)), _): delta.writes.map(\.summary).joined(separator: "; ")
-    case .command, .write, .conflict, .settingsChange, .submission, .approval: command.summary
+    case .command, .write, .conflict, .settingsChange, .submission, .approval, .erasure: command.summary
     case .failedCheck(let key, _): "check \(key)"
     case .copies(let command, _): command.summary
     case .notificationClaim: "claim a notification"

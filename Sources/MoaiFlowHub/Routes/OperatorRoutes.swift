@@ -12,6 +12,12 @@ extension Route {
       return try await BackupFile.make(hub)
     },
     Route(
+      .post, "\(swarm)/trim", "Delete a swarm's history, and keep its current values", needs: .administer,
+      answers: ResponseSchema(fields: TrimReport.form.answered)
+    ) { request, hub in
+      .json(TrimReport.form.json(of: try await hub.swarm(of: request).trim()))
+    },
+    Route(
       .post, "\(swarm)/skip", "Skip an unreadable journal entry; its changes are lost", needs: .administer,
       takes: [.number("revision").required, .text("reason"), .flag("dry_run"), .flag("even_if_intact")],
       answers: ResponseSchema(fields: SkippedLoss.answered)

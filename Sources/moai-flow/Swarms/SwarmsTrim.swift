@@ -1,6 +1,7 @@
 import ArgumentParser
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowClient
 
 struct SwarmsTrim: SwarmCommand {
   static let configuration = CommandConfiguration(
@@ -10,6 +11,9 @@ struct SwarmsTrim: SwarmCommand {
       After a trim, history, explain, rewind and --at cannot reach earlier revisions, and a client with an older \
       cursor receives a snapshot. To always keep some recent history, set "retention" in the swarm's settings instead. \
       Asks for confirmation in a terminal. Otherwise, --yes is required.
+
+      A trim erases removed and overwritten content, also while a hub is running. It lists the kept conflicts that may \
+      still hold such content.
 
       The database file does not shrink, but later writes reuse the space. To reclaim disk space, stop the hub, move \
       the swarms to a new folder, copy tokens.json there, and replace the old folder with the new one. The swarms get \
@@ -32,22 +36,35 @@ struct SwarmsTrim: SwarmCommand {
 
   func run() async throws {
     let name = try swarm.swarmName()
-    let folder = DataFolder(path: try target.folder())
+    let place = try await target.place()
     let isConfirmed = try confirmation.isGiven(
       for: "Delete the history of \(name)?", doing: "deleting the history of \(name)")
     guard isConfirmed else { throw Failure(.no, "\(name) was not trimmed") }
-    let (before, horizon) = try await folder.writing(name) { swarm in
-      (try await swarm.status().horizon, try await swarm.trimHistory())
+    let report: TrimReport
+    switch place {
+    case .hub(let hub): report = try await hub.trim(name)
+    case .folder(let folder): report = try await folder.writing(name) { try await $0.trim() }
     }
-    if output.json {
-      var fields = WireFields()
-      fields.add("swarm", .string(name.name))
-      fields.add("horizon", integer: horizon)
-      fields.add("entries", integer: horizon - before)
-      return try output.write(fields.json)
+    if output.json { return try output.write(TrimReport.form.json(of: report)) }
+    try write(report)
+  }
+
+  private func write(_ report: TrimReport) throws {
+    if report.entries > 0 {
+      let count = report.entries == 1 ? "1 entry" : "\(report.entries) entries"
+      try Terminal.write("deleted the history of \(report.swarm) up to revision \(report.horizon) (\(count))")
+    } else {
+      try Terminal.write("\(report.swarm) has no history before revision \(report.horizon)")
     }
-    guard horizon > before else { return try Terminal.write("\(name) has no history before revision \(horizon)") }
-    let count = horizon - before == 1 ? "1 entry" : "\(horizon - before) entries"
-    try Terminal.write("deleted the history of \(name) up to revision \(horizon) (\(count))")
+    for name in report.openProposals.map({ "proposal \($0)" }) + report.openQuestions.map({ "question \($0)" }) {
+      try Terminal.write("the open \(name.harmless) may still hold removed content; trim again after it has ended")
+    }
+    guard !report.keptConflicts.isEmpty else { return }
+    for conflict in report.keptConflicts {
+      let keys = conflict.keys.map(\.description).joined(separator: ", ")
+      try Terminal.write(
+        "conflict \(conflict.id) by \(conflict.agent) may still hold removed content of \(keys)".harmless)
+    }
+    try Terminal.write("to erase it, run 'moai-flow state settle ID --discard --swarm \(report.swarm)' and trim again")
   }
 }

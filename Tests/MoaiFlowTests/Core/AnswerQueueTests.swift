@@ -56,7 +56,7 @@ import Testing
           try #require(queue.removeOldest().revision == oldest.revision && found(oldest.id) == nil)
         }
       }
-      let gone = Set(queue.removeWrites(upTo: revision - 10).map(\.id))
+      let gone = Set(queue.remove(upTo: revision - 10, where: \.isOfWrite).map(\.id))
       #expect(gone.isEmpty == (length <= 10) && gone.allSatisfy { found($0) == nil })
       list.removeAll { gone.contains($0.id) }
       #expect(queue.items(from: 0).map(\.id) == list.map(\.id))

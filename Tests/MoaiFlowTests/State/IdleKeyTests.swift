@@ -32,7 +32,7 @@ import Testing
     #expect(harness.replayed().fingerprint == harness.core.fingerprint)
   }
 
-  @Test("§4.1 a change puts the end off, a write of what is there does not")
+  @Test("§4.1 a change puts the end off, an unchanged write of an earlier release does not")
   func putOff() throws {
     var harness = harness()
     try harness.write("tmp/a", .assign("x"))

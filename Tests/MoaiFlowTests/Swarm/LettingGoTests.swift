@@ -143,7 +143,7 @@ import Testing
     #expect(again.result == first.result)
   }
 
-  @Test("§4.10 entries that come between checkpoint and horizon: the trim after the next takes what is left")
+  @Test("§4.10 one trim is enough even if an entry comes between its checkpoint and its horizon")
   func overtaken() async throws {
     let bench = try await SwarmBench(largestBatch: 1)
     let swarm = try await bench.open()
@@ -159,8 +159,6 @@ import Testing
     _ = try await (writing, trimming)
     #expect(await swarm.machine.core.state.keys.slot(of: try StateKey("secret")) == nil)
     #expect(await JournalAudit(of: bench.journal).problems == [])
-    try await alice.increment("c")
-    try await swarm.trimHistory()
     try await swarm.close()
     #expect(try await !records(bench.journal).joined().contains { names("secret", $0) })
     #expect(await JournalAudit(of: bench.journal).problems == [])

@@ -12,7 +12,9 @@ extension RunJudge {
     judgeTraces(behind: floor, entry, chronicle)
     // Who lets go of all history by hand needs no reason.
     if entry.release == .answers { return }
-    let since = chronicle.moments[Int(floor)].time
+    // The tick that shows a quiet swarm's history to be expired goes with that history.
+    let isAfterTick = chronicle.entries[Int(floor) - 1].0.action == .command(.journal(.tick))
+    let since = chronicle.moments[Int(isAfterTick ? floor - 1 : floor)].time
     let isDue = (floor..<revision).contains { head in
       let moment = chronicle.moments[Int(head)]
       let retention = moment.retention

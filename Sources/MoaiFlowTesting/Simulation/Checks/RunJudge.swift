@@ -279,10 +279,12 @@ extension RunJudge {
   /// whether a verdict was out of date.
   private static func inform(_ model: inout PlainModel, of entry: Entry, _ outcome: Outcome, in replay: SwarmState) {
     model.rewound = nil
+    model.storesResponse = nil
     model.lacksVerdict = if case .refused(.state(.notValidated)) = outcome.result { !outcome.isRepeat } else { false }
     switch (entry.command, outcome.result) {
     case (.state(.rewind), .state):
       model.rewound = Dictionary(uniqueKeysWithValues: entry.keys.compactMap(replay.reading).map { ($0.key, $0) })
+    case (.journal(.trim), _): model.storesResponse = { replay.storesResponse(to: $0, of: $1) }
     case (_, .refused(.document(.unknownConflict(let id)))) where model.horizon >= id: model.keptWrites.remove(id)
     default: break
     }
@@ -319,9 +321,9 @@ extension RunJudge {
   /// A checkpoint is the whole swarm at its revision, hidden parts included. What the next entry lets go of when it moves
   /// the horizon to here may be missing already.
   private mutating func judge(_ saved: SimulatedDisk.SavedCheckpoint, _ replay: SwarmState, before next: Entry?) {
-    if let next, next.release == .answers, next.command == .journal(.trim(to: replay.revision)) {
+    if case .erasure(let erasure)? = next?.action, erasure.horizon == replay.revision {
       var bare = replay
-      bare.letGo(next.release, upTo: replay.revision)
+      bare.erase(erasure)
       if bare.wholeCheckpoint().holdsTheSame(as: saved) { return }
     }
     let whole = replay.wholeCheckpoint()

@@ -19,6 +19,14 @@ extension PlainModel.Key {
     return best
   }
 
+  /// §6.7: of the writes up to the horizon, only those with the winning value stay.
+  mutating func dropHidden(upTo horizon: Revision) {
+    guard strategy != .vector, type != .set else { return }
+    var earlier = self
+    earlier.standing.removeAll { $0.entered > horizon }
+    standing.removeAll { $0.entered <= horizon && $0.value != earlier.shown($0.part)?.value }
+  }
+
   /// Each part that stands, once, in canonical order.
   private var fields: [UTF8String] {
     var names: [UTF8String] = []

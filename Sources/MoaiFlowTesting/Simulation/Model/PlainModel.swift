@@ -40,7 +40,7 @@ struct PlainModel {
     var version: Int64 = 0
     var revision: Revision = 0
     var agent: AgentID?
-    /// When it last changed.
+    /// When it last changed, or was renewed.
     var changedAt: Int64 = 0
     /// What replicas may spend.
     var rights: [ReplicaID: CounterRight] = [:]
@@ -108,6 +108,9 @@ struct PlainModel {
   /// The milliseconds by which the last entry extended leases.
   private(set) var outage: Int64?
   private(set) var followsCorrectedRules = false
+  private var renewsKeys = false
+  /// If the next entry is an erasure, whether the swarm stores the response to an agent's entry afterwards.
+  var storesResponse: (@Sendable (Revision, AgentID) -> Bool)?
   private(set) var revision: Revision = 0
   private(set) var time: Int64 = 0
   /// Bases before this revision are refused.
@@ -147,7 +150,8 @@ struct PlainModel {
         tasks[index].changedAt = revision
       }
     }
-    if entry.release == .answers, case .journal(.trim(let to)) = entry.command, to < revision { spend(upTo: to) }
+    if case .erasure(let erasure) = entry.action, erasure.horizon < revision { erase(erasure, at: appendedAt) }
+    renewsKeys = entry.renewsKeys
     followsCorrectedRules = entry.followsCorrectedRules
     let delay = entry.sentAt.map { appendedAt - $0 } ?? 0
     outage = nil
@@ -184,10 +188,15 @@ struct PlainModel {
 
   /// §4.11: of writes up to the horizon stays, for as long as the newest of them would have been remembered, that they
   /// were answered.
-  private mutating func spend(upTo to: Revision) {
+  private mutating func erase(_ erasure: Erasure, at appendedAt: Int64) {
+    let end = max(erasure.horizon, horizon)
+    for name in keys.keys { keys[name]?.dropHidden(upTo: end) }
+    guard erasure.scope != .expired else { return }
     let gone = remembered.filter { _, first in
-      first.spentUntil == nil && first.time + PlainModel.window > time && first.revision <= max(to, horizon)
-        && first.verdict.isOfWrite
+      guard first.spentUntil == nil, first.time + PlainModel.window > time, first.revision <= end else { return false }
+      if erasure.scope == .everything, first.verdict.isOfWrite { return true }
+      // A verdict does not tell which keys its response names.
+      return first.time + PlainModel.window > appendedAt && storesResponse?(first.revision, first.author) == false
     }
     let until = gone.values.map { $0.time + PlainModel.window }.max()
     for name in gone.keys { remembered[name]?.spentUntil = until }
@@ -236,7 +245,7 @@ struct PlainModel {
     switch entry.action {
     // Simulated agents send no conditional settings. `BankWorld` checks transactions and approved changes.
     case .failedCheck: return .refused(.document)
-    case .command, .settingsChange, .submission, .approval: return decide(entry)
+    case .command, .settingsChange, .submission, .approval, .erasure: return decide(entry)
     case .write(_, let terms):
       let verdict = decide(entry)
       if verdict.isEffective, let id = terms.settles { keptWrites.remove(id) }
@@ -359,6 +368,9 @@ struct PlainModel {
         keys[key]?.agent = author
         keys[key]?.changedAt = timestamp.milliseconds
         history[key, default: []].append((revision, keys[key]?.value, keys[key]?.type))
+      }
+      if !changed, renewsKeys, policy(of: key)?.idleMilliseconds != nil, let last = keys[key]?.changedAt {
+        keys[key]?.changedAt = max(last, time)
       }
       verdicts.append(PlainVerdict.KeyVerdict(key: key, changed: changed))
     }
