@@ -4,6 +4,8 @@ import MoaiCRDT
 private struct EditRun {
   /// The bytes of text from which a run takes no further edit, which bounds the cost of combining them.
   private static let sizeLimit = 64 << 10
+  /// For how many milliseconds after an edit its author may type without having seen another agent's text.
+  static let rivalWindow: Int64 = 2_000
 
   let firstEdit: CopyEdit.Patch
   private(set) var numbers: ClosedRange<UInt64>
@@ -115,7 +117,7 @@ extension CopyRequestHandler {
     var stamp = stamp(run.numbers.upperBound)
     stamp.count = UInt64(run.numbers.count)
     do throws(SwarmError) {
-      guard let written else { throw .invalid(field: "", "an edit cannot remove the key; delete it instead") }
+      guard var written else { throw .invalid(field: "", "an edit cannot remove the key; delete it instead") }
       if !run.firstEdit.from.isEmpty { try seen?.checkAsDocument(field: "") }
       let merge = DocumentMerge(
         prefer: run.firstEdit.overwrites ? .written : nil,
@@ -124,6 +126,15 @@ extension CopyRequestHandler {
         value: seen, isFromCopy: true, followsRejected: run.firstEdit.followsRejected, run: run.typing,
         rules: run.firstEdit.rules)
       let supersedes = try await takeOverKeptRun(before: run, &sight)
+      var base = base
+      if run.numbers.lowerBound == record.decided + 1, let before = try await valueBeforeRival(of: sight, at: base),
+        let own = try? run.steps.applied(to: before)
+      {
+        sight.value = before
+        sight.run?.start = .contested
+        written = own
+        base = nil
+      }
       let edit = DocumentJob.CopyRun(stamp: stamp, sight: sight, steps: run.steps, base: base, supersedes: supersedes)
       let job = DocumentJob(
         writes: [WriteRequest(record.key, document: DocumentWrite(.value(written), merge: merge))], command: nil,
@@ -140,6 +151,25 @@ extension CopyRequestHandler {
       try await reject(stamp.number, because: error)
       return .stopped
     }
+  }
+
+  /// The seen value without the text that another agent has just typed in place of the characters that this run removed.
+  ///
+  /// A client of 0.6.0 ignores `contested`, and moves its typing past that text. Two digits would then become a number.
+  private func valueBeforeRival(of sight: DocumentSight, at base: RunBase?) async throws(SwarmError) -> StateValue? {
+    guard let own = sight.run, own.start == .continued, own.splice.old.count == 0, let base,
+      let last = record.editRevisions?.upperBound, last < base.revision,
+      swarm.options.wallMilliseconds() - record.lastSeen < EditRun.rivalWindow
+    else { return nil }
+    let links = try await swarm.versionsWithoutReplay(of: swarm.snapshot(of: record.key)).links(after: last)
+    for link in links ?? [] where link.revision <= base.revision && link.copyEdit != nil {
+      guard let write = link.write, write.report.duplicates.first?.path == own.path, let rival = write.patch.onlySplice,
+        rival.new.count > 0
+      else { continue }
+      let undo = DocumentChange(TextSplice(offset: own.splice.offset, old: rival.new, new: ""), at: own.path)
+      if let before = try? [undo].applied(to: sight.value) { return before }
+    }
+    return nil
   }
 
   /// Makes a run include the rejected typing that it continues, so that both are one conflict.
@@ -164,6 +194,19 @@ extension CopyRequestHandler {
       return id
     }
     return nil
+  }
+}
+
+extension DocumentPatch {
+  /// Nil unless the patch is one change of one text.
+  fileprivate var onlySplice: TextSplice? {
+    switch self {
+    case .text(let changes) where changes.count == 1: changes[0].splice
+    case .fields(let changes) where changes.count == 1: changes[0].patch.onlySplice
+    case .items(let changes) where changes.count == 1:
+      if case .edit(_, let patch) = changes[0] { patch.onlySplice } else { nil }
+    default: nil
+    }
   }
 }
 
