@@ -93,17 +93,24 @@ public struct HubClient: Sendable {
 
   /// The hub's swarms, in the order of their names.
   public func swarms() async throws(SwarmError) -> [SwarmName] {
-    var names: [SwarmName] = []
+    try await swarmHeads().map(\.name)
+  }
+
+  /// The swarms with the ends of their journals, as far as the hub knows them without opening a swarm.
+  package func swarmHeads() async throws(SwarmError) -> [(name: SwarmName, head: Cursor?)] {
+    var swarms: [(name: SwarmName, head: Cursor?)] = []
     var after: String?
     repeat {
       let answer = try await transport.read(
         HubCall(.get, ["v1", "swarms"], query: [("limit", "1000"), ("after", after)], marks: ["swarms"]))
-      for swarm in try answer.reading({
-        try $0.list("swarms") { fields throws(WireError) in try SwarmName(answer: fields) }
-      }) { names.append(swarm) }
+      swarms += try answer.reading {
+        try $0.list("swarms") { fields throws(WireError) in
+          (name: try SwarmName(answer: fields), head: fields.optional("cursor")?.stringValue.flatMap { Cursor($0) })
+        }
+      }
       after = answer.fields.optional("next")?.stringValue
     } while after != nil
-    return names
+    return swarms
   }
 
   /// Makes a swarm, or replaces the settings of one; nil leaves them as they are.

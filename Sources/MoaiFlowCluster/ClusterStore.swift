@@ -9,7 +9,7 @@ struct ClusterSource: Sendable {
 /// Journals that several hubs write at once, over any engine that has what ``BlobStore`` asks for.
 public final class ClusterStore: JournalStore, SharedNotes, SwarmSharingStore {
   package let openSwarms = OpenSwarms()
-  private let store: any BlobStore
+  let store: any BlobStore
   private let source: ClusterSource
   private let isClosed = Mutex(false)
   /// Those that are open, so that a swarm that is opened twice has one tail.
@@ -169,7 +169,7 @@ public final class ClusterStore: JournalStore, SharedNotes, SwarmSharingStore {
   }
 
   /// The record of a swarm that is there, and the version that the next one has to name.
-  private func find(_ swarm: SwarmName) async throws(JournalError) -> (record: SwarmRecord?, version: UInt64) {
+  func find(_ swarm: SwarmName) async throws(JournalError) -> (record: SwarmRecord?, version: UInt64) {
     try check()
     let found: BlobRecord?
     do { found = try await store.record(swarm.record) } catch { throw JournalError(error, swarm) }

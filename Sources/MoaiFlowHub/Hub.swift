@@ -23,6 +23,10 @@ public struct Hub: Sendable {
     guard 0...65_535 ~= configuration.port else {
       throw HubConfigurationError("a port must be between 0 and 65535, not \(configuration.port)")
     }
+    if let bytes = configuration.memoryBytes {
+      guard SystemResources.memory != nil else { throw HubConfigurationError("a memory limit needs Linux") }
+      guard bytes >= MemoryLimit.smallest else { throw HubConfigurationError("a memory limit must be at least 256MB") }
+    }
     self.configuration = configuration
     self.logger = logger
     context = try HubContext(configuration: configuration, store: store, logger: logger)
@@ -114,8 +118,8 @@ extension Hub {
   /// A swarm as this hub serves it, for agents of the hub's own program; made if there is none. They and the hub's clients hear each other,
   /// and while the hub runs it looks after them all.
   ///
-  /// The hub closes it when it ends, or when somebody deletes or mends the swarm there. From then on it takes nothing more and throws
-  /// `.closed`: ask again for the one that has its name now. Whoever else closes it takes it from the hub's clients.
+  /// The swarm stays open until the hub stops, deletes it or repairs it. After that it throws `.closed`, and you must ask
+  /// for it again. Do not close it yourself, because the hub's clients use the same instance.
   ///
   /// - Throws: `.closed` once the hub has ended.
   public func swarm(

@@ -76,8 +76,23 @@ public struct HubConfiguration: Sendable {
   /// Requests a second that a token may make whose own rate was not given, on average over a second. A busy agent makes tens;
   /// raising it lets one that runs wild take more from the others.
   public var requestsPerSecond = 1_000
-  /// Swarms that are open at once at most.
+  /// The number of open swarms from which the hub closes the least recently used ones. Swarms in use stay open.
   public var swarms = 1_000
+  /// How long an unused swarm stays open. With nil, it stays until the hub needs room.
+  ///
+  /// A closed swarm opens again for a request or a deadline. If you set this, get swarms from the hub, and not from its store.
+  public var swarmIdleTimeout: Duration?
+  /// The most resident memory for the whole process, in bytes. It needs Linux, and must be at least 256 MB.
+  ///
+  /// Near the limit, the hub drops caches, closes idle swarms, and then refuses growth with `SwarmError.overLimit`. One
+  /// swarm can hold a tenth of the limit, so that it always fits into memory again.
+  public var memoryBytes: Int?
+  /// The most bytes of current data in each swarm. History does not count.
+  public var swarmQuotaBytes: Int?
+  /// Whether the hub is all that its process does, so that the system's memory limits are its own.
+  package var ownsProcess = false
+  /// Whether a swarm must stay open, because its notifications have not been sent.
+  package var hasPendingNotifications: @Sendable (Cursor) -> Bool = { _ in false }
 
   public init() {}
 

@@ -61,7 +61,7 @@ final class HubContext: Sendable {
       sharedSettings = nil
       contact = nil
     }
-    bodies = BodyBudget(limit: max(configuration.bufferedBodyBytes, configuration.valueBodyBytes))
+    bodies = BodyBudget(configuration, memory: swarms.memory?.limit)
     streams = StreamRegistry(limit: configuration.streams)
     noteRequest()
   }
@@ -89,7 +89,7 @@ final class HubContext: Sendable {
     return .milliseconds(max(0, now() - askedAt.load(ordering: .relaxed)))
   }
 
-  /// Whether all swarms have replayed their journals.
+  /// Whether the hub has finished starting.
   var isReady: Bool { ready.load(ordering: .acquiring) }
 
   func becomeReady() {

@@ -3,7 +3,7 @@ import MoaiFlow
 import ServiceLifecycle
 import Synchronization
 
-/// A hub's background work: replaying journals at startup, firing deadlines, sending heartbeats on streams, and keeping
+/// A hub's background work: opening and closing swarms, firing deadlines, sending heartbeats on streams, and keeping
 /// tokens and settings equal to those of the other hubs.
 struct HubMaintenance: Service {
   let context: HubContext
@@ -11,8 +11,16 @@ struct HubMaintenance: Service {
   func run() async throws {
     await withTaskGroup(of: Void.self) { group in
       group.addTask {
-        await context.swarms.openAll()
+        await context.swarms.start()
         context.becomeReady()
+        await forever(every: context.configuration.tickInterval) { await context.swarms.scanIfDue() }
+      }
+      group.addTask { await forever(every: context.configuration.tickInterval) { await context.swarms.wakeDueSwarms() } }
+      group.addTask { await forever(every: HubSwarms.hintInterval) { await context.swarms.refreshHints() } }
+      group.addTask {
+        let configuration = context.configuration
+        let interval = min(configuration.tickInterval, configuration.swarmIdleTimeout ?? configuration.tickInterval)
+        await forever(every: max(interval, .milliseconds(10))) { await context.swarms.closeIdleSwarms() }
       }
       group.addTask { await forever(every: context.configuration.heartbeat) { context.streams.pokeAll() } }
       if context.sharedSettings != nil {
@@ -39,6 +47,7 @@ struct HubMaintenance: Service {
       group.addTask {
         await forever(every: context.configuration.tickInterval) {
           let now = context.now()
+          CacheBudget.shared.removeIdle(now: context.configuration.time.monotonicMilliseconds())
           context.access.refresh()
           context.endRevoked()
           await context.swarms.retryFailed()

@@ -119,6 +119,7 @@ public final class SQLiteStore: JournalStore, SwarmSharingStore {
     try await file.writer().change { transaction in
       let row = try SwarmRows.find(swarm, path: path, in: transaction.db)
       try SwarmRows.discard(row, in: transaction.db)
+      try HintRows.remove(of: row, in: transaction.db)
       transaction.forget(row)
     }
     await historyIndex(of: swarm).remove()

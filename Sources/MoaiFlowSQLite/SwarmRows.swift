@@ -7,8 +7,9 @@ import MoaiFlow
 /// rows of a swarm that is no more are removed bit by bit (``Discarded``).
 enum SwarmRows {
   /// In the order of the names' bytes, which is SQLite's own.
-  static func names(path: String, in db: Database) throws -> [SwarmName] {
-    try String.fetchAll(db, sql: "SELECT name FROM swarm WHERE name NOT GLOB '~*' ORDER BY name").map { name in
+  static func names(after: SwarmName? = nil, limit: Int = .max, path: String, in db: Database) throws -> [SwarmName] {
+    let sql = "SELECT name FROM swarm WHERE name > ? AND name NOT GLOB '~*' ORDER BY name LIMIT ?"
+    return try String.fetchAll(db, sql: sql, arguments: [after?.description ?? "", limit]).map { name in
       do {
         return try SwarmName(name)
       } catch {

@@ -82,7 +82,7 @@ public struct AgentPresence: Sendable {
         pause = .milliseconds(max(1, status.profile.heartbeatInterval / 3))
       } catch {
         switch error {
-        case .unreachable, .busy, .outcomeUnknown, .cancelled, .engine: break
+        case .unreachable, .busy, .outcomeUnknown, .cancelled, .engine, .overLimit: break
         default: throw error
         }
       }

@@ -45,19 +45,30 @@ extension SwarmState {
 
   /// Whether an agent has been failed for long enough to be unregistered, or gone for long enough to lose its mailbox.
   private func isDueForRetirement(_ agent: AgentID, at time: Int64) -> Bool {
-    guard let slot = roster.rows.slot(of: agent) else { return false }
+    retirementTime(of: agent).map { $0 <= time } ?? false
+  }
+
+  private func retirementTime(of agent: AgentID) -> Int64? {
+    guard let slot = roster.rows.slot(of: agent) else { return nil }
     let record = roster.rows[slot].record
     guard record.isRegistered else {
       // The record of an agent that has left holds the time at which it left.
-      return mail.boxes[agent] != nil && time - record.registeredAt >= SwarmState.departedMailMilliseconds
+      return mail.boxes[agent] == nil ? nil : Deadlines.after(record.registeredAt, SwarmState.departedMailMilliseconds)
     }
-    return record.failure.map { time - $0.time >= settings.settings.limits.retireAfterMilliseconds } ?? false
+    return record.failure.map { Deadlines.after($0.time, settings.settings.limits.retireAfterMilliseconds) }
   }
 
   /// O(agents).
   func agentsDueForRetirement(at time: Int64) -> [AgentID] {
+    retirementCandidates.filter { isDueForRetirement($0, at: time) }
+  }
+
+  /// The journal time at which the next agent retires, or `.max`.
+  var nextRetirement: Int64 { retirementCandidates.compactMap(retirementTime).min() ?? .max }
+
+  private var retirementCandidates: [AgentID] {
     let failed = roster.failed == 0 ? [] : roster.rows.rows.indices.filter { roster.rows[$0].record.failure != nil }
-    return (failed.map { roster.rows.id(of: $0) } + mail.departed).filter { isDueForRetirement($0, at: time) }
+    return failed.map { roster.rows.id(of: $0) } + mail.departed
   }
 }
 

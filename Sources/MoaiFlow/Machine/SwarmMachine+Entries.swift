@@ -22,6 +22,9 @@ extension SwarmMachine {
     guard queue.pending.count < options.pendingEntries, queue.bytes + bytes <= options.pendingBytes else {
       return reply(.failure(.busy))
     }
+    if let error = growthRefusal(of: entry, bytes: bytes) {
+      return reply(.failure(answer(to: entry.id, by: entry.author, after: error)))
+    }
     // One entry that cannot be decoded would make the journal and its backups unreadable (rule §10.4).
     do { _ = try Entry(decoding: item.payload) } catch {
       return reply(.failure(.invalid(field: "", "the request exceeds a limit of the journal: \(error)")))
@@ -63,6 +66,7 @@ extension SwarmMachine {
   ) -> CommandQueue.Answer? {
     let applied = core.apply(entry, revision: revision, appendedAt: appendedAt, payloadHash: payload.stableHash)
     bytesSinceCheckpoint += payload.count
+    meter.added += payload.count
     options.historyIndexer?.note(entry, applied, in: core)
     if case .journal(.resumed) = entry.command { (supervisedAt, contact.owesResumption) = (instant, false) }
     if core.remembered.isShared { volatileMemory.forget(keysWrittenBy: entry, applied) }
@@ -124,6 +128,7 @@ extension SwarmMachine {
     let known = core.revision
     guard loaded.revision > known else { return }
     core = loaded
+    meter = DataMeter()
     lastClaimableAt = core.revision
     (checkpointRevision, savedRevision) = (checkpoint, checkpoint)
     self.floor = max(self.floor, floor)

@@ -91,6 +91,7 @@ package struct SwarmMachine: Sendable {
   /// Where the journal's stored entries begin. It is at most the horizon that the entries record.
   var floor: Revision
   var bytesSinceCheckpoint = 0
+  var meter = DataMeter()
   /// Whether a checkpoint of this state is being saved. Replacing the state resets it.
   var isSaving = false
 

@@ -52,6 +52,8 @@ public final class VolatileMemory: Sendable {
     }
   }
 
+  var isEmpty: Bool { contents.withLock { $0.entries.isEmpty } }
+
   func retrieve(_ name: MemoryName) -> MemoryEntry? {
     contents.withLock { $0.entries[name] }.map { entry(name, $0) }
   }

@@ -65,6 +65,9 @@ public struct SwarmOptions: Sendable {
   package var tableLimits = TableLimits()
   /// With at most so many names, the swarm forgets no agents, because that needs a look at every key.
   package var fewAgents = 64
+  package var growthLimits: GrowthLimits?
+  /// The monotonic time since which clients can connect, if that was before the swarm was opened.
+  package var servedSince: Int64?
   /// Why the journal will never take an entry of so many bytes.
   package var entryRefusal: @Sendable (Int) -> JournalError? = { _ in nil }
   /// Told after each append whether the journal took it, nil or why not, and how many bytes that were.

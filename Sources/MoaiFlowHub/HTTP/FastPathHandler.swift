@@ -329,7 +329,7 @@ extension HubContext {
     do {
       try admit(request)
       let caller = try caller(of: request, for: route)
-      guard let whole = try await self.answer(request, of: caller, by: route, segments, body).whole() else {
+      guard let whole = try await self.serve(request, of: caller, by: route, segments, body).whole() else {
         throw Problem(
           .internalServerError, "internal", "the response of \(route.path) is unexpectedly a stream or a file")
       }

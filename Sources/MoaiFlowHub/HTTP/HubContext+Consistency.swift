@@ -50,7 +50,12 @@ extension HubContext {
     if consistency == .stale, let open { return try await answerStale(request, by: route, from: open) }
     guard open == nil ? contact.isCurrent : contact.allowsTokens else { throw SwarmError.notCurrent }
     do {
-      if let open { try await catchUp(open, with: request) }
+      if let open {
+        try await catchUp(open, with: request)
+      } else if let name, request.headers[.cursor] != nil, let opened = try? await swarms.swarm(name) {
+        // The opening may have begun before the client's last write.
+        try await catchUp(opened, with: request)
+      }
       if consistency == .linearizable, let name { try await swarms.swarm(name).catchUpWithJournal() }
       return try await route.handler(request, self)
     } catch  where Problem(any: error).code == "unknown_swarm" {

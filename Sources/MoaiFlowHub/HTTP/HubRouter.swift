@@ -78,7 +78,7 @@ struct HubRouter: HTTPResponder {
       isMCP
       ? try await MCPMessage.collect(request.body, hub.configuration, &share)
       : (try await collect(request.body, limit: limit, &share), nil)
-    let response = try await hub.answer(head, of: caller, by: route, parameters, body, tooLong: tooLong).response
+    let response = try await hub.serve(head, of: caller, by: route, parameters, body, tooLong: tooLong).response
     return head.method == .head ? response.withoutContent : response
   }
 

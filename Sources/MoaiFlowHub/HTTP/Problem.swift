@@ -95,6 +95,9 @@ extension Problem {
     case .busy:
       self.init(.serviceUnavailable, "busy", error.description)
       retryAfter = 1
+    case .overLimit:
+      self.init(.serviceUnavailable, "over_limit", error.description)
+      retryAfter = 2
     case .notCurrent:
       self.init(.serviceUnavailable, "not_ready", error.description)
       retryAfter = 1

@@ -15,39 +15,26 @@ extension HubContext {
     if let bytes = configuration.scratchFolder.flatMap(SystemResources.freeBytes(in:)) {
       text.add(Series("moai_flow_disk_free_bytes", []), .gauge, Double(bytes))
     }
-    if let bytes = SystemResources.residentBytes {
+    if let bytes = SystemResources.memory?.resident {
       text.add(Series("process_resident_memory_bytes", []), .gauge, Double(bytes))
     }
-    var statuses: [SwarmStatus] = []
-    var failed = await swarms.failed.count
-    for swarm in await swarms.running {
-      if let status = try? await swarm.status() { statuses.append(status) } else { failed += 1 }
-    }
-    statuses.removeAll { !caller.sees($0.name) }
-    text.add(Series("moai_flow_swarms_failed", []), .gauge, Double(failed))
-    var consensus: [(swarm: SwarmName, statistics: ConsensusStatistics)] = []
-    for swarm in await swarms.running where caller.sees(swarm.name) {
-      if let page = try? await swarm.proposals.list(limit: 1) { consensus.append((swarm.name, page.statistics)) }
-    }
+    let report = await swarms.report()
+    text.add(Series("moai_flow_swarms_open", []), .gauge, Double(await swarms.running.count))
+    text.add(Series("moai_flow_swarms_failed", []), .gauge, Double(report.failed.count))
+    let hints = report.working.filter { caller.sees($0.status.name) }.map { ("\($0.status.name)", $0) }
     for (name, labels, value) in HubContext.consensusCounters {
-      for (swarm, statistics) in consensus {
-        text.add(Series(name, [("swarm", "\(swarm)")] + labels), .counter, value(statistics))
-      }
+      for (swarm, hint) in hints { text.add(Series(name, [("swarm", swarm)] + labels), .counter, value(hint.consensus)) }
     }
-    var loads: [(swarm: String, load: Swarm.Load)] = []
-    for swarm in await swarms.running where caller.sees(swarm.name) {
-      loads.append(("\(swarm.name)", await swarm.load()))
-    }
-    for (swarm, load) in loads {
-      for (state, count) in load.tasks {
+    for (swarm, hint) in hints {
+      for (state, count) in zip(TaskState.allCases, hint.tasks) {
         text.add(Series("moai_flow_tasks", [("swarm", swarm), ("state", state.rawValue)]), .gauge, Double(count))
       }
     }
     for (name, value) in HubContext.loadGauges {
-      for (swarm, load) in loads { text.add(Series(name, [("swarm", swarm)]), .gauge, Double(value(load))) }
+      for (swarm, hint) in hints { text.add(Series(name, [("swarm", swarm)]), .gauge, Double(value(hint))) }
     }
     for (name, value) in HubContext.swarmGauges {
-      for status in statuses { text.add(Series(name, [("swarm", "\(status.name)")]), .gauge, Double(value(status))) }
+      for (swarm, hint) in hints { text.add(Series(name, [("swarm", swarm)]), .gauge, Double(value(hint.status))) }
     }
     return text.text
   }
@@ -60,7 +47,7 @@ extension HubContext {
     ("moai_flow_proposals_seconds_total", [], { Double($0.totalMilliseconds) / 1_000 }),
   ]
 
-  private static let loadGauges: [(String, @Sendable (Swarm.Load) -> Int)] = [
+  private static let loadGauges: [(String, @Sendable (SwarmHint) -> Int)] = [
     ("moai_flow_agents_failed", { $0.failedAgents }),
     ("moai_flow_copies", { $0.copies }),
     ("moai_flow_conflicts_open", { $0.openConflicts }),

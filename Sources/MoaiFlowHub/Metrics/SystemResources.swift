@@ -2,13 +2,17 @@ import Foundation
 
 /// The hub's memory use and free disk space.
 enum SystemResources {
-  /// The memory that the process occupies. Nil on systems other than Linux.
-  static var residentBytes: Int? {
-    guard let file = FileHandle(forReadingAtPath: "/proc/self/statm"), let data = try? file.readToEnd() else {
-      return nil
-    }
-    let pages = String(decoding: data, as: UTF8.self).split(separator: " ").dropFirst().first.flatMap { Int($0) }
-    return pages.map { $0 * sysconf(Int32(_SC_PAGESIZE)) }
+  /// The bytes that the process occupies, the part of them that no file backs, and its private writable address space.
+  /// Nil on systems other than Linux.
+  static var memory: (resident: Int, anonymous: Int, reserved: Int)? {
+    let pages = text(of: "/proc/self/statm")?.split(separator: " ").compactMap { Int($0) } ?? []
+    guard pages.count > 5 else { return nil }
+    let size = sysconf(Int32(_SC_PAGESIZE))
+    return (resident: pages[1] * size, anonymous: (pages[1] - pages[2]) * size, reserved: pages[5] * size)
+  }
+
+  static func text(of path: String) -> String? {
+    (try? FileHandle(forReadingAtPath: path)?.readToEnd()).map { String(decoding: $0, as: UTF8.self) }
   }
 
   /// The space that an unprivileged process can still use on the folder's file system.

@@ -12,16 +12,23 @@ extension Route {
   static let swarmRoutes: [Route] = [
     Route(
       .get, "/v1/swarms", "List swarms", needs: .read, query: ["limit", "after"],
-      answers: [.list("swarms", [.text("swarm").required]).required, .next]
+      answers: [.list("swarms", [.text("swarm").required, .text("cursor")]).required, .next]
     ) { request, hub in
       let after = try request.query.name("after", SwarmName.init)
       let limit = try request.query.limit()
-      let names = try await hub.swarms.names().filter { name in
-        request.caller.sees(name) && after.map { $0 < name } ?? true
+      let names: [SwarmName]
+      if let own = request.caller.token?.swarm {
+        names = try await hub.swarms.exists(own) && after.map { $0 < own } ?? true ? [own] : []
+      } else {
+        names = try await hub.swarms.names(after: after, limit: limit + 1).filter(request.caller.sees)
       }
-      let page = names.prefix(limit)
+      let page = Array(names.prefix(limit))
+      let heads = request.caller.token?.swarm == nil ? await hub.swarms.heads(of: page) : [:]
+      let swarms = page.map { name in
+        WireFields(["swarm": .string(name.name), "cursor": heads[name].map { StateValue($0.description) }]).json
+      }
       return .json([
-        "swarms": .array(page.map { ["swarm": .string($0.name)] }),
+        "swarms": .array(swarms),
         "next": names.count > limit ? page.last.map { .string($0.name) } ?? .null : .null,
       ])
     },

@@ -11,7 +11,7 @@ extension Route {
       .json(["status": "ok", "id": StateValue(hub.id), "version": StateValue(Release.version)])
     },
     Route(
-      .get, "/readyz", "Check that every swarm has replayed its journal and the hub is current", needs: .none,
+      .get, "/readyz", "Check that the hub has started and is current", needs: .none,
       answers: [
         .text("status").required, .text("durability").required, .text("durability_reason"), .number("lag").required,
         .number("streams").required,
@@ -31,14 +31,8 @@ extension Route {
         throw problem
       }
       var swarms: [StateValue] = []
-      var failed = await hub.swarms.failed
-      for swarm in await hub.swarms.running {
-        // A swarm whose journal is corrupt or unreachable does not affect the others.
-        guard let status = try? await swarm.status() else {
-          failed.append(swarm.name)
-          continue
-        }
-        guard request.caller.sees(swarm.name) else { continue }
+      let (working, failed) = await hub.swarms.report()
+      for status in working.map(\.status) where request.caller.sees(status.name) {
         swarms.append([
           "swarm": .string(status.name.name), "epoch": StateValue(status.epoch.description),
           "revision": .int(status.revision),

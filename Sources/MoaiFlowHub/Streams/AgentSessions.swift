@@ -90,6 +90,7 @@ extension HubContext {
     let deadline = now + request.timeout.milliseconds
     let expires = deadline + SwarmCoordinator.lateWindow.milliseconds
     guard requests.add(request, to: agent, in: swarm, until: expires, now: now, answer) else { return nil }
+    swarms.pins.keep(swarm, forMilliseconds: expires - now)
     return ServerSentEvent.buffer(
       "state_request", id: nil,
       [

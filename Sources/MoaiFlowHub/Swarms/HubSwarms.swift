@@ -4,10 +4,10 @@ import MoaiCRDT
 import MoaiFlow
 import Synchronization
 
-/// The swarms of a hub: opened when somebody first asks, each once, and closed together.
+/// The swarms of a hub: opened on demand, each once, and closed when they are idle.
 actor HubSwarms {
-  /// Whoever comes while a swarm is being opened, created or deleted waits for that.
-  private enum Place {
+  /// A caller waits while its swarm is opening or leaving.
+  enum Place {
     case opening(Task<Result<Swarm, SwarmError>, Never>)
     case open(Swarm)
     case leaving(Task<Void, Never>)
@@ -22,17 +22,28 @@ actor HubSwarms {
   /// How long servers that keep the swarms may take to answer a hub that ends.
   private static let farewell = Duration.seconds(5)
 
-  private let store: any JournalStore
-  private var options: SwarmOptions
-  private let limit: Int
+  let store: any JournalStore
+  let directory: (any SwarmDirectory)?
+  /// Whether other hubs use the store too.
+  let isShared: Bool
+  let configuration: HubConfiguration
+  private(set) var options: SwarmOptions
+  let pins: SwarmPins
+  let memory: MemoryGauge?
+  private let openings = WeightedSemaphore(capacity: 16)
+  var closed = ClosedSwarms()
+  /// The stored hints of the open swarms.
+  var savedHints: [SwarmName: SwarmHint] = [:]
+  /// In milliseconds since 1970.
+  var nextScan = Int64.min
+  /// The attempt to free memory that is in progress.
+  var relief: Task<Void, Never>?
+  var nextRelief = ContinuousClock.now
   private nonisolated let adopted: Mutex<HubSettings>
-  private let writeBackup: (@Sendable (any JournalStore, String) async throws(JournalError) -> Void)?
-  private let logger: Logger
+  let logger: Logger
   /// Whether what is written reaches the disk.
   nonisolated let storage: StorageWatch
-  private var places: [SwarmName: Place] = [:] {
-    didSet { publish() }
-  }
+  private(set) var places: [SwarmName: Place] = [:]
   private var timesAhead = TimesAhead()
   private var isClosed = false
   /// What ends when all have their answers who asked for a swarm that is made if there is none. A deletion waits for them.
@@ -54,8 +65,6 @@ actor HubSwarms {
     if done.count > HubSwarms.doneLimit { done.removeFirst() }
   }
 
-  /// Those that are open, for whoever asks without waiting for the actor: every request does.
-  private nonisolated let ready = Mutex<[SwarmName: Swarm]>([:])
   /// Those that were deleted, for streams that end by that; others end because their swarm is opened anew.
   private nonisolated let deleted = Mutex<Set<SwarmName>>([])
 
@@ -85,35 +94,45 @@ actor HubSwarms {
     let storage = StorageWatch(isOnServers: store is any SharedNotes, logger: logger)
     let now = options.wallMilliseconds
     options.writingWatcher = { storage.note($0, bytes: $1, at: now()) }
+    let memory = MemoryLimit(configuration).map(MemoryGauge.init)
+    if let memory { CacheBudget.shared.setLimit(bytes: min(128 << 20, memory.limit.bytes / 8)) }
+    options.growthLimits = GrowthLimits(configuration, memory)
+    options.servedSince = options.monotonicMilliseconds()
+    self.memory = memory
     self.storage = storage
     self.options = options
     self.store = store
-    limit = configuration.swarms
+    self.configuration = configuration
+    directory = store as? any SwarmDirectory
+    isShared = store is any SharedNotes
+    pins = SwarmPins(now: options.monotonicMilliseconds)
     adopted = Mutex(settings)
-    writeBackup = configuration.writeBackup
     self.logger = logger
   }
 
   nonisolated func open(_ name: SwarmName) -> Swarm? {
-    let swarm = ready.withLock { $0[name] }
+    let swarm = pins[name]
     return swarm.flatMap { $0.isGone ? nil : $0 }
   }
 
   /// Why a stream ends whose swarm was closed.
   nonisolated func end(of name: SwarmName) -> StreamEnd {
-    let isGone = ready.withLock { $0[name] }?.isGone ?? false
+    let isGone = pins[name]?.isGone ?? false
     return isGone || deleted.withLock { $0.contains(name) } ? .deleted : .shutdown
   }
 
-  private func publish() {
-    var open: [SwarmName: Swarm] = [:]
-    if !isClosed {
-      for case (let name, .open(let swarm)) in places { open[name] = swarm }
+  func move(_ name: SwarmName, to place: Place?) {
+    places[name] = place
+    if case .open(let swarm)? = place, !isClosed {
+      pins.publish(swarm, as: name)
+    } else {
+      pins.publish(nil, as: name)
+      savedHints[name] = nil
+      if place == nil { visits[name] = nil }
     }
-    ready.withLock { $0 = open }
   }
 
-  /// The swarm of a name.
+  /// The swarm of a name. The caller must hold a pin of that name for as long as it uses the swarm.
   ///
   /// - Throws: 404 for a name that the store does not know.
   nonisolated func swarm(_ name: SwarmName) async throws(Problem) -> Swarm {
@@ -123,37 +142,60 @@ actor HubSwarms {
 
   /// The same for the program that the hub runs in.
   func swarm(_ name: SwarmName, createIfMissing: Bool) async throws(SwarmError) -> Swarm {
+    let pin = pins.pin(name)
+    defer { pin.release() }
     while true {
-      do throws(SwarmError) { return try await find(name) } catch .engine(.noSuchSwarm) where createIfMissing {
+      do throws(SwarmError) {
+        let swarm = try await find(name)
+        pins.keep(name, forMilliseconds: nil)
+        return swarm
+      } catch .engine(.noSuchSwarm) where createIfMissing {
         do throws(JournalError) { _ = try await create(name) } catch { throw SwarmError(error) }
       }
     }
   }
 
-  private func find(_ name: SwarmName) async throws(SwarmError) -> Swarm {
+  func find(_ name: SwarmName) async throws(SwarmError) -> Swarm {
     while true {
       if isClosed { throw .closed }
       switch places[name] {
       case .open(let swarm):
         guard swarm.isGone else { return swarm }
         // Deleted at another hub. There may be a new one of its name.
-        places[name] = nil
+        move(name, to: nil)
       case .leaving(let task): await task.value
       case .opening(let task): return try await task.value.get()
       case .failed(let error, let end):
         if .now < end { throw error }
-        places[name] = nil
+        move(name, to: nil)
       case nil: return try await start(name).value.get()
       }
     }
   }
 
-  private func start(_ name: SwarmName) throws(SwarmError) -> Task<Result<Swarm, SwarmError>, Never> {
-    guard places.count < limit else { throw .busy }
-    let task = Task { [store] in
+  /// Loads a swarm once there is room for it.
+  private func load(_ name: SwarmName) async throws(SwarmError) -> Swarm {
+    try await openings.enter()
+    defer { openings.leave() }
+    // Closing in the background is not enough when swarms open faster than that.
+    if places.count > configuration.swarms + Self.closingBatch {
+      await close(pins.candidates(limit: min(1 + places.count / 16, Self.closingBatch)))
+    }
+    let isLimited = configuration.memoryBytes != nil
+    let stored = isShared && !isLimited ? nil : try? await directory?.hints(of: [name])[name]
+    // Parsed JSON takes up to five times its size. Under the system's limit, only a swarm that cannot fit is refused.
+    let cost = (stored?.hint.bytes ?? 0) * (isLimited ? 5 : 1)
+    try await reserveMemory(cost)
+    defer { memory?.release(cost) }
+    if let stored, stored.isCurrent { savedHints[name] = stored.hint }
+    return try await Swarm.open(name, in: store, createIfMissing: false, options: options)
+  }
+
+  private func start(_ name: SwarmName) -> Task<Result<Swarm, SwarmError>, Never> {
+    let task = Task {
       let result: Result<Swarm, SwarmError>
       do throws(SwarmError) {
-        let swarm = try await Swarm.open(name, in: store, createIfMissing: false, options: options)
+        let swarm = try await load(name)
         do throws(SwarmError) {
           try await bound(swarm)
         } catch .engine, .outcomeUnknown, .notCurrent {
@@ -166,7 +208,7 @@ actor HubSwarms {
       opened(name, result)
       return result
     }
-    places[name] = .opening(task)
+    move(name, to: .opening(task))
     return task
   }
 
@@ -178,6 +220,7 @@ actor HubSwarms {
     guard new != settings else { return }
     adopted.withLock { $0 = new }
     options.supervision = new.supervision
+    nextScan = .min
     var swarms: [Swarm] = []
     for place in places.values {
       switch place {
@@ -209,23 +252,23 @@ actor HubSwarms {
     switch result {
     case .success(let swarm):
       deleted.withLock { _ = $0.remove(name) }
-      places[name] = .open(swarm)
-    case .failure(.engine(.noSuchSwarm)): places[name] = nil
+      move(name, to: .open(swarm))
+    case .failure(.engine(.noSuchSwarm)):
+      closed.forget(name)
+      move(name, to: nil)
+    case .failure(.overLimit), .failure(.busy): move(name, to: nil)
     case .failure(let error):
-      places[name] = .failed(error, until: .now + HubSwarms.pauseAfterFailure)
+      move(name, to: .failed(error, until: .now + HubSwarms.pauseAfterFailure))
       logger.warning("a swarm cannot be opened", metadata: ["swarm": "\(name)", "error": "\(error)"])
     }
-  }
-
-  func names() async throws(Problem) -> [SwarmName] {
-    do { return try await store.swarms() } catch { throw Problem(error) }
   }
 
   /// Those that are open. One that was deleted at another hub goes here, since the hub's clock asks each second.
   var running: [Swarm] {
     for case (let name, .open(let swarm)) in places where swarm.isGone {
+      closed.forget(name)
       deleted.withLock { _ = $0.insert(name) }
-      places[name] = nil
+      move(name, to: nil)
     }
     return places.sorted { $0.key < $1.key }.compactMap { if case .open(let swarm) = $0.value { swarm } else { nil } }
   }
@@ -233,8 +276,8 @@ actor HubSwarms {
   /// Tries those again that could not be opened, though nobody asks for them.
   func retryFailed(at now: ContinuousClock.Instant = .now) {
     for case (let name, .failed(_, let end)) in places where now >= end + HubSwarms.restAfterFailure {
-      places[name] = nil
-      _ = try? start(name)
+      move(name, to: nil)
+      _ = start(name)
     }
   }
 
@@ -335,13 +378,15 @@ actor HubSwarms {
       try? await swarm.shutDown()
       do throws(JournalError) {
         try await store.delete(name)
+        closed.forget(name)
         await swarm.announceDeletion()
       } catch {
         failure = error
+        closed.wake(name, at: 0)
       }
-      places[name] = nil
+      move(name, to: nil)
     }
-    places[name] = .leaving(task)
+    move(name, to: .leaving(task))
     await task.value
     guard let failure else { return }
     deleted.withLock { _ = $0.remove(name) }
@@ -366,9 +411,10 @@ actor HubSwarms {
       } catch {
         result = .failure(error)
       }
-      places[name] = nil
+      closed.wake(name, at: 0)
+      move(name, to: nil)
     }
-    places[name] = .leaving(task)
+    move(name, to: .leaving(task))
     await task.value
     return try result.get()
   }
@@ -405,7 +451,7 @@ actor HubSwarms {
   /// - Throws: 501 if the store makes no copies.
   func backup(to path: String) async throws(Problem) {
     do throws(JournalError) {
-      if let writeBackup { return try await writeBackup(store, path) }
+      if let writeBackup = configuration.writeBackup { return try await writeBackup(store, path) }
       if let store = store as? any BackupStore { return try await store.writeBackup(to: path) }
     } catch {
       throw Problem(error)
@@ -421,16 +467,10 @@ actor HubSwarms {
     return false
   }
 
-  /// Opens all swarms that the store has, so that the first request does not wait for a replay.
-  func openAll() async {
-    guard let names = try? await names() else { return }
-    for name in names.prefix(limit) { _ = try? await swarm(name) }
-  }
-
   /// Finishes what is under way in every swarm, and closes the store.
   func close() async {
     isClosed = true
-    publish()
+    for name in places.keys { pins.publish(nil, as: name) }
     for place in places.values {
       if case .opening(let task) = place { _ = await task.value }
     }
@@ -440,16 +480,17 @@ actor HubSwarms {
       try await Task.sleep(for: HubSwarms.farewell)
       try? await store.close()
     }
+    for case .leaving(let task) in places.values { await task.value }
+    var hints: [SwarmHint] = []
     for swarm in running {
       for edits in await swarm.finishCopies() {
         logger.warning("a copy's edits were not sent", metadata: ["swarm": "\(swarm.name)", "error": "\(edits)"])
       }
-      do {
-        try await swarm.shutDown()
-      } catch {
-        logger.warning("a checkpoint was not saved", metadata: ["swarm": "\(swarm.name)", "error": "\(error)"])
-      }
+      let isIntact = (try? await swarm.status()) != nil
+      let hint = await shutDown(swarm)
+      if isIntact, hint != savedHints[swarm.name] { hints.append(hint) }
     }
+    if !hints.isEmpty { try? await directory?.save(hints) }
     limit.cancel()
     try? await store.close()
   }

@@ -18,7 +18,7 @@ func retryingHub<Value>(_ stop: StopSignal, _ call: (CommandID) async throws -> 
 extension SwarmError {
   var isTemporary: Bool {
     switch self {
-    case .unreachable, .busy, .outcomeUnknown, .closed, .engine, .notCurrent, .notReached: true
+    case .unreachable, .busy, .outcomeUnknown, .closed, .engine, .notCurrent, .notReached, .overLimit: true
     default: false
     }
   }

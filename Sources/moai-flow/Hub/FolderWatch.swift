@@ -36,10 +36,17 @@ struct FolderWatch {
     var saved: [SwarmName: Revision] = [:]
     while (try? await Task.sleep(for: .seconds(1))) != nil {
       guard DataFolder(path: folder).isLarge else { continue }
-      for swarm in await hub.openSwarms {
+      let swarms = await hub.openSwarms
+      let names = Set(swarms.map(\.name))
+      saved = saved.filter { names.contains($0.key) }
+      for swarm in swarms {
         guard let revision = try? await swarm.status().revision, saved[swarm.name] != revision else { continue }
-        try? await ReservationSnapshot(of: swarm).save(for: swarm.name, in: folder)
         saved[swarm.name] = revision
+        // Only coding agents have guards. A folder for each of an application's swarms would be wasted.
+        guard swarm.name == .default || FileKind(at: SessionRegistry(of: swarm.name, in: folder).folder) != .none else {
+          continue
+        }
+        try? await ReservationSnapshot(of: swarm).save(for: swarm.name, in: folder)
       }
     }
   }

@@ -5,29 +5,49 @@ import MoaiFlow
 import MoaiFlowHub
 import MoaiFlowRunner
 import MoaiFlowWorkspace
+import Synchronization
 
 /// Runs the user's notification command for the events of a hub's swarms, one at a time.
 ///
 /// A hub claims an event in the journal before it runs the command, so no other hub repeats it. If the hub crashes in
 /// between, or the command fails, that notification is lost.
-struct Notifier {
+final class Notifier: Sendable {
   private static let interval = Duration.milliseconds(500)
   /// The most notifications for one swarm before the next swarm gets its turn.
   private static let batch = 10
 
-  let hub: Hub
-  let project: String?
-  let logger: Logger
+  private let project: String?
+  private let logger: Logger
+  private let isEnabled = Atomic(NotifySetting().command != nil)
+  /// The positions up to which the open swarms have no unsent notifications.
+  private let checked = Mutex<[Epoch: Revision]>([:])
 
-  func run() async {
+  init(project: String?, logger: Logger) {
+    self.project = project
+    self.logger = logger
+  }
+
+  /// Whether a swarm at this position may have events that still need a notification.
+  func isBehind(_ position: Cursor) -> Bool {
+    isEnabled.load(ordering: .relaxed) && checked.withLock { $0[position.epoch] } != position.revision
+  }
+
+  func run(for hub: Hub) async {
     let setting = NotifySetting()
-    var checked: [SwarmName: Revision] = [:]
+    var previous: Set<Epoch> = []
     while (try? await Task.sleep(for: Notifier.interval)) != nil {
-      guard let command = setting.command else { continue }
-      for swarm in await hub.openSwarms {
-        guard let revision = try? await swarm.status().revision, checked[swarm.name] != revision else { continue }
+      let command = setting.command
+      isEnabled.store(command != nil, ordering: .relaxed)
+      guard let command else { continue }
+      let swarms = await hub.openSwarms
+      // A swarm that is closing needs its position for one more round.
+      let kept = exchange(&previous, with: Set(swarms.map(\.epoch))).union(previous)
+      checked.withLock { $0 = $0.filter { kept.contains($0.key) } }
+      for swarm in swarms {
+        guard let position = try? await swarm.status().cursor, isBehind(position) else { continue }
         // After an error, the next round tries again.
-        if (try? await notify(of: swarm, with: command)) == .caughtUp { checked[swarm.name] = revision }
+        guard (try? await notify(of: swarm, with: command)) == .caughtUp else { continue }
+        checked.withLock { $0[position.epoch] = position.revision }
       }
     }
   }

@@ -102,6 +102,19 @@ struct Serve: AsyncParsableCommand {
       """)
   var answerWithinMs: Int?
 
+  @Option(
+    help: ArgumentHelp(
+      """
+      The most memory to use, such as 512MB or 2GiB (or MOAI_FLOW_MAX_MEMORY; Linux only). Near the limit, the hub \
+      closes idle swarms, and then refuses writes that add data.
+      """, valueName: "size"))
+  var maxMemory: String?
+
+  @Option(
+    help: ArgumentHelp(
+      "The most data in each swarm, without its history, such as 10MB (or MOAI_FLOW_SWARM_QUOTA).", valueName: "size"))
+  var swarmQuota: String?
+
   @Option(help: "Exit after this long without a request, such as 10m.")
   var idleExit: String?
 
@@ -109,7 +122,8 @@ struct Serve: AsyncParsableCommand {
     help:
       """
       A JSON configuration file. It can set data, engine, host, port, auth, allow_origin, retention, \
-      failure_detection, log_level, heartbeat_ms, idle_timeout_ms, ask_after_ms and answer_within_ms.
+      failure_detection, log_level, heartbeat_ms, idle_timeout_ms, ask_after_ms, answer_within_ms, max_memory and \
+      swarm_quota.
       """,
     completion: .file())
   var config: String?
@@ -118,7 +132,7 @@ struct Serve: AsyncParsableCommand {
     let settings = try ServeSettings(
       data: data, project: project, engine: engine, host: host, port: port, auth: auth, retention: retention,
       failureDetection: failureDetection, logLevel: logLevel, heartbeat: heartbeatMs, idleTimeout: idleTimeoutMs,
-      askAfter: askAfterMs, answerWithin: answerWithinMs, allowedOrigins: allowOrigin, file: config)
+      askAfter: askAfterMs, answerWithin: answerWithinMs, allowedOrigins: allowOrigin, maxMemory: maxMemory, swarmQuota: swarmQuota, file: config)
     var configuration = HubConfiguration()
     configuration.host = settings.host
     configuration.port = settings.port
@@ -129,6 +143,12 @@ struct Serve: AsyncParsableCommand {
     configuration.failureDetection = settings.failureDetection
     configuration.askAfter = settings.askAfter
     configuration.answerWithin = settings.answerWithin
+    configuration.memoryBytes = settings.maxMemory
+    configuration.swarmQuotaBytes = settings.swarmQuota
+    configuration.ownsProcess = true
+    // Tests set the variable to 0, so that swarms close as early as they may.
+    let idleTime = ProcessInfo.processInfo.environment["MOAI_FLOW_SWARM_IDLE_MS"].flatMap { UInt32($0) }
+    configuration.swarmIdleTimeout = .milliseconds(idleTime ?? 300_000)
     configuration.namedSettings = settings.named
     configuration.name = "\(ProcessInfo.processInfo.hostName):\(DataFolder(path: settings.data).absolutePath)"
     configuration.tokens = settings.tokens
@@ -161,12 +181,15 @@ struct Serve: AsyncParsableCommand {
     }
     if let store = store as? SQLiteStore {
       try await TokenRequirement.adopt(from: store, into: settings.tokens)
-      configuration.storedBytes = { store.storedBytes }
+      let size = FolderSize(of: store)
+      configuration.storedBytes = { size.bytes }
     }
     if settings.nats != nil {
       configuration.historyIndexes = HistoryFolder(in: settings.data)
       logger.notice("synchronized tokens with the NATS servers", metadata: ["auth": "\(settings.shownAuth)"])
     }
+    let notifier = Notifier(project: projectName, logger: logger)
+    configuration.hasPendingNotifications = { notifier.isBehind($0) }
     let hub: Hub
     do {
       hub = try Hub(store: store, configuration: configuration, logger: logger)
@@ -178,7 +201,7 @@ struct Serve: AsyncParsableCommand {
     let watch = FolderWatch(settings.data)
     let watching = [
       Task { [logger] in await watch.exitWhenLost(logger) },
-      Task { [logger] in await Notifier(hub: hub, project: projectName, logger: logger).run() },
+      Task { await notifier.run(for: hub) },
       Task { if settings.nats == nil { await watch.saveReservations(of: hub) } },
       Task { await FreeMemory.releasePeriodically() },
     ]

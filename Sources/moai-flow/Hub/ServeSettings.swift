@@ -18,6 +18,8 @@ struct ServeSettings {
     case idleTimeout = "idle_timeout_ms"
     case askAfter = "ask_after_ms"
     case answerWithin = "answer_within_ms"
+    case maxMemory = "max_memory"
+    case swarmQuota = "swarm_quota"
 
     var variable: String { "MOAI_FLOW_\(rawValue.uppercased())" }
   }
@@ -44,6 +46,9 @@ struct ServeSettings {
   /// When silent agents are asked whether they are there, and how long they have to answer.
   let askAfter: Duration
   let answerWithin: Duration
+  /// In bytes.
+  let maxMemory: Int?
+  let swarmQuota: Int?
   /// What somebody has said of the settings that all hubs of an engine share.
   let named: Set<HubSetting>
 
@@ -53,7 +58,7 @@ struct ServeSettings {
   init(
     data: String?, project: String?, engine: String?, host: String?, port: Int?, auth: String?, retention: String?,
     failureDetection: FailureDetection?, logLevel: Logger.Level?, heartbeat: Int?, idleTimeout: Int?, askAfter: Int?,
-    answerWithin: Int?, allowedOrigins: [String], file: String?
+    answerWithin: Int?, allowedOrigins: [String], maxMemory: String?, swarmQuota: String?, file: String?
   ) throws(Failure) {
     let fields =
       try file.map { path throws(Failure) in try ServeSettings.fields(of: path) } ?? StateObject(ascending: [])
@@ -139,6 +144,8 @@ struct ServeSettings {
     self.idleTimeout = try duration(idleTimeout, .idleTimeout, default: 75_000)
     self.askAfter = try duration(askAfter, .askAfter, default: Int(SwarmOptions().askAfter))
     self.answerWithin = try duration(answerWithin, .answerWithin, default: Int(SwarmOptions().answerWithin))
+    self.maxMemory = try ServeSettings.bytes(maxMemory == nil ? text(.maxMemory) : maxMemory, of: "--max-memory")
+    self.swarmQuota = try ServeSettings.bytes(swarmQuota == nil ? text(.swarmQuota) : swarmQuota, of: "--swarm-quota")
     func isSaid(_ given: Int?, _ item: Item) throws(Failure) -> Bool { given == nil ? try text(item) != nil : true }
     let said: [HubSetting: Bool] = [
       .retention: retention != nil || givenRetention != nil,
@@ -156,6 +163,19 @@ struct ServeSettings {
     guard let unit = text.last.flatMap({ units[$0] }), let count = Int64(text.dropLast()), count > 0 else { return nil }
     let (milliseconds, overflows) = count.multipliedReportingOverflow(by: unit)
     return overflows ? nil : HistoryRetention(milliseconds: milliseconds)
+  }
+
+  /// Parses a size such as `512MB`, `1.5G` or `2Gi`. A number alone counts bytes.
+  private static func bytes(_ text: String?, of option: String) throws(Failure) -> Int? {
+    guard let text else { return nil }
+    let units: [String: Double] = ["": 1, "k": 1e3, "m": 1e6, "g": 1e9, "ki": 0x1p10, "mi": 0x1p20, "gi": 0x1p30]
+    let digits = text.prefix { $0.isNumber || $0 == "." }
+    var suffix = text.dropFirst(digits.count).trimmingCharacters(in: .whitespaces).lowercased()
+    if suffix.hasSuffix("b") { suffix.removeLast() }
+    guard let number = Double(digits), let unit = units[suffix], (1..<1e15).contains(number * unit) else {
+      throw Failure(.usage, "\(option) must be a size such as 512MB or 2GiB, not \(text)")
+    }
+    return Int(number * unit)
   }
 
   /// Parses comma-separated lists of origins.

@@ -37,9 +37,10 @@ struct SwarmsList: SwarmCommand {
     case .folder(let folder): return try await folder.reading { try await ListedSwarm.all(in: $0) }
     case .hub(let hub):
       var swarms: [ListedSwarm] = []
-      for name in try await hub.swarms() {
+      for (name, head) in try await hub.swarmHeads() {
         swarms.append(
           try await ListedSwarm(name) {
+            if let head { return (head.revision, head.epoch) }
             let status = try await hub.swarm(name).status()
             return (status.revision, status.epoch)
           })

@@ -2,7 +2,7 @@ extension SwarmError {
   /// Whether the swarm is down or overloaded, as opposed to rejecting one request.
   var isOutage: Bool {
     switch self {
-    case .unreachable, .busy, .outcomeUnknown, .notCurrent: true
+    case .unreachable, .busy, .outcomeUnknown, .notCurrent, .overLimit: true
     default: false
     }
   }

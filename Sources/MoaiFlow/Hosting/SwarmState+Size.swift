@@ -1,0 +1,78 @@
+import MoaiCRDT
+
+extension SwarmState {
+  /// The bytes that a key counts beside its name and value.
+  private static let keyOverhead = 64
+  /// A smaller entry that finishes work, such as a vote or a task's result, does not count as growth.
+  private static let smallEntryBytes = 4 << 10
+
+  /// The size of the keys, tasks, messages and other records, without history. O(records)
+  var dataBytes: Int {
+    var copy = self
+    var records = CheckpointDraft()
+    // Keys know their size, and remembered responses are history.
+    let skipped: Set = [CheckpointTable.keys, CheckpointTable.commands, CheckpointTable.spentCommands]
+    for table in Self.tables where skipped.isDisjoint(with: table.numbers) {
+      table.markAllChanged(&copy)
+      _ = table.save(&copy, &records)
+    }
+    var total = records.upserted.reduce(0) { $0 + $1.bytes.count }
+    for slot in state.keys.slots where !state.keys[slot].record.isDeleted {
+      total += Self.keyOverhead + state.keys.id(of: slot).name.count + state.keys[slot].record.viewSize
+    }
+    return total
+  }
+
+  /// Estimates what an entry of this size adds to ``dataBytes``. Deletes, renewals and acknowledgements add nothing.
+  func growth(by entry: Entry, bytes: Int) -> Int {
+    if entry.author == .journal { return 0 }
+    if case .conflict(let conflict) = entry.action { return conflict.kept?.count ?? 0 }
+    switch entry.command {
+    case .state(.write), .replica(.delta), .task(.write, _):
+      return entry.command.facet.writes.reduce(0) { $0 + growth(by: $1) }
+    case .task(.create, _), .task(.begin, _), .task(.plan, _), .message(.send, _), .consensus(.propose, _),
+      .question(.ask, _), .state(.rewind):
+      return bytes
+    case .journal, .settings, .message: return 0
+    default: return bytes > Self.smallEntryBytes ? bytes : 0
+    }
+  }
+
+  private func growth(by write: KeyWrite) -> Int {
+    let record = state.keys.slot(of: write.key).flatMap { state.keys[$0].record.isDeleted ? nil : state.keys[$0].record }
+    let size = record?.viewSize ?? 0
+    let overhead = record == nil ? Self.keyOverhead + write.key.name.count : 0
+    func added(by operation: StateOperation) -> Int {
+      switch operation {
+      case .add(let value), .assign(let value): value.encodedSize
+      case .put(let field, let value): field.count + value.encodedSize
+      case .increment, .share, .remove, .removeField: 0
+      }
+    }
+    switch write.change {
+    case .patch(let document): return overhead + document.patch.sizeChange
+    case .plain(.delete): return -size
+    case .plain(.value(_, let operations)): return operations.reduce(overhead - size) { $0 + added(by: $1) }
+    case .plain(.operations(let operations)):
+      return operations.reduce(operations.first?.type == .register ? overhead - size : overhead) { $0 + added(by: $1) }
+    }
+  }
+}
+
+extension DocumentPatch {
+  fileprivate var sizeChange: Int {
+    switch self {
+    case .replace(let old, let new): (new?.encodedSize ?? 0) - (old?.encodedSize ?? 0)
+    case .fields(let changes): changes.reduce(0) { $0 + $1.patch.sizeChange }
+    case .lines(let changes): changes.reduce(0) { $0 + $1.new.count - $1.old.count }
+    case .text(let changes): changes.reduce(0) { $0 + $1.splice.new.count - $1.splice.old.count }
+    case .items(let changes):
+      changes.reduce(0) { total, change in
+        switch change {
+        case .splice(_, let old, let new): total + StateValue.array(new).encodedSize - StateValue.array(old).encodedSize
+        case .edit(_, let patch): total + patch.sizeChange
+        }
+      }
+    }
+  }
+}

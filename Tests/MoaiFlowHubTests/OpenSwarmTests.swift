@@ -1,0 +1,76 @@
+import Logging
+import MoaiFlowTesting
+import Testing
+
+@testable import MoaiFlow
+@testable import MoaiFlowHub
+
+@Suite("open swarms are a cache")
+struct OpenSwarmTests {
+  private let store = InMemoryStore(now: { 0 }, newEpoch: { Epoch(.random(in: 1 ... .max)) })
+  private let names = (0..<6).compactMap { try? SwarmName("s\($0)") }
+
+  private func swarms(limit: Int = 1_000, idle: Duration? = .zero) async throws -> HubSwarms {
+    for name in names { _ = try await store.create(name) }
+    var configuration = HubConfiguration()
+    configuration.swarms = limit
+    configuration.swarmIdleTimeout = idle
+    configuration.time = .manual { 0 }
+    return HubSwarms(store: store, configuration, logger: Logger(label: "test"))
+  }
+
+  @Test func onlyUnusedSwarmsClose() async throws {
+    let swarms = try await swarms()
+    for name in names { _ = try await swarms.swarm(name) }
+    let pin = swarms.pins.pin(names[0])
+    _ = try await swarms.swarm(names[1], createIfMissing: false)
+    let own = try await Swarm.open(names[2], in: store)
+    await swarms.closeIdleSwarms()
+    #expect(await swarms.running.map(\.name) == Array(names[...2]))
+    pin.release()
+    try await own.close()
+    await swarms.closeIdleSwarms()
+    #expect(await swarms.running.map(\.name) == [names[1]])
+    #expect(await swarms.report().working.map(\.status.name) == names)
+  }
+
+  @Test func theLeastRecentlyUsedSwarmsMakeRoom() async throws {
+    let swarms = try await swarms(limit: 2, idle: nil)
+    for name in names { _ = try await swarms.swarm(name) }
+    for name in names[1...2] { swarms.pins.touch(name) }
+    await swarms.closeIdleSwarms()
+    #expect(await swarms.running.map(\.name) == Array(names[1...2]))
+  }
+
+  @Test func aUseDuringAnAttemptToCloseWins() async throws {
+    let swarms = try await swarms()
+    let swarm = try await swarms.swarm(names[0])
+    let candidates = swarms.pins.candidates(limit: 1)
+    swarms.pins.touch(names[0])
+    #expect(await swarms.close(candidates))
+    #expect(swarms.open(names[0]) === swarm)
+  }
+
+  @Test func aDamagedHintIsIgnored() async throws {
+    let swarm = try await Swarm.open(in: store)
+    try await swarm.join(as: "ann").state.set("k", to: "value")
+    let hint = await swarm.hint()
+    let bytes = hint.encoded()
+    #expect(SwarmHint(decoding: bytes, of: .default) == hint)
+    for index in bytes.indices {
+      var damaged = bytes
+      damaged[index] ^= 0x41
+      #expect(SwarmHint(decoding: damaged, of: .default) == nil)
+      #expect(SwarmHint(decoding: Array(bytes[..<index]), of: .default) == nil)
+    }
+  }
+
+  @Test(arguments: [("700", "900", [700, 900]), ("unlimited", "max", [])])
+  func theSystemsLimitsAreFound(data: String, group: String, expected: [Int]) {
+    let files = [
+      "/proc/self/limits": "Max file size   1   1   bytes\nMax data size   \(data)   unlimited   bytes\n",
+      "/proc/self/cgroup": "0::/hub.service\n", "/sys/fs/cgroup/hub.service/memory.max": "\(group)\n",
+    ]
+    #expect(MemoryLimit.ofSystem { files[$0] }.map(\.bytes) == expected)
+  }
+}
