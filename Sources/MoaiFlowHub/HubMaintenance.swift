@@ -15,7 +15,9 @@ struct HubMaintenance: Service {
         context.becomeReady()
         await forever(every: context.configuration.tickInterval) { await context.swarms.scanIfDue() }
       }
-      group.addTask { await forever(every: context.configuration.tickInterval) { await context.swarms.wakeDueSwarms() } }
+      group.addTask {
+        await forever(every: context.configuration.tickInterval) { await context.swarms.wakeDueSwarms() }
+      }
       group.addTask { await forever(every: HubSwarms.hintInterval) { await context.swarms.refreshHints() } }
       group.addTask {
         let configuration = context.configuration

@@ -36,6 +36,8 @@ def load_scenarios():
 
 
 def start_hubs(stack, is_cluster):
+    # No client may notice that a hub closes its swarm between two requests.
+    stack.enter_context(unittest.mock.patch.dict(os.environ, MOAI_FLOW_SWARM_IDLE_MS="0"))
     options = []
     if is_cluster:
         if not nats_servers.PROGRAM:

@@ -53,6 +53,7 @@ extension SwarmMachine {
     if meter.added > quota / 32 || meter.bytes + queued + growth > quota { measureData() }
     guard meter.bytes + queued + growth > quota else { return nil }
     return .overLimit(
-      "the swarm \(name) holds \(meter.bytes) bytes, and this write would exceed its quota of \(quota); \(limits.remedy)")
+      "the swarm \(name) holds \(meter.bytes) bytes, and this write would exceed its quota of \(quota); \(limits.remedy)"
+    )
   }
 }

@@ -39,7 +39,9 @@ extension SwarmState {
   }
 
   private func growth(by write: KeyWrite) -> Int {
-    let record = state.keys.slot(of: write.key).flatMap { state.keys[$0].record.isDeleted ? nil : state.keys[$0].record }
+    let record = state.keys.slot(of: write.key).flatMap {
+      state.keys[$0].record.isDeleted ? nil : state.keys[$0].record
+    }
     let size = record?.viewSize ?? 0
     let overhead = record == nil ? Self.keyOverhead + write.key.name.count : 0
     func added(by operation: StateOperation) -> Int {

@@ -31,7 +31,8 @@ extension HubContext {
     case .json(let value):
       // Large responses wait in memory for slow readers.
       if let memory = swarms.memory, route.method == .get, memory.used > memory.limit.growthCeiling,
-        case let size = value.encodedSize, size > BodyBudget.freeBytes, memory.used + 4 * size > memory.limit.workCeiling
+        case let size = value.encodedSize, size > BodyBudget.freeBytes,
+        memory.used + 4 * size > memory.limit.workCeiling
       {
         throw memory.refusal
       }

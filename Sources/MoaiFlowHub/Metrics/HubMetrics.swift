@@ -23,7 +23,9 @@ extension HubContext {
     text.add(Series("moai_flow_swarms_failed", []), .gauge, Double(report.failed.count))
     let hints = report.working.filter { caller.sees($0.status.name) }.map { ("\($0.status.name)", $0) }
     for (name, labels, value) in HubContext.consensusCounters {
-      for (swarm, hint) in hints { text.add(Series(name, [("swarm", swarm)] + labels), .counter, value(hint.consensus)) }
+      for (swarm, hint) in hints {
+        text.add(Series(name, [("swarm", swarm)] + labels), .counter, value(hint.consensus))
+      }
     }
     for (swarm, hint) in hints {
       for (state, count) in zip(TaskState.allCases, hint.tasks) {

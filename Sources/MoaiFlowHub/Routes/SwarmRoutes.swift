@@ -25,7 +25,10 @@ extension Route {
       let page = Array(names.prefix(limit))
       let heads = request.caller.token?.swarm == nil ? await hub.swarms.heads(of: page) : [:]
       let swarms = page.map { name in
-        WireFields(["swarm": .string(name.name), "cursor": heads[name].map { StateValue($0.description) }]).json
+        var fields = WireFields()
+        fields.add("swarm", .string(name.name))
+        fields.add("cursor", heads[name].map { StateValue($0.description) })
+        return fields.json
       }
       return .json([
         "swarms": .array(swarms),

@@ -9,8 +9,8 @@ extension HubSwarms {
   }
 
   nonisolated func exists(_ name: SwarmName) async throws(JournalError) -> Bool {
-    do throws(JournalError) { _ = try await store.open(name) } catch .noSuchSwarm { return false } catch {
-      guard error.isDamage else { throw error }
+    do throws(JournalError) { _ = try await store.open(name) } catch .noSuchSwarm { return false } catch .damaged, .corrupt {
+      // A damaged swarm is listed too.
     }
     return true
   }

@@ -47,7 +47,8 @@ extension HubSwarms {
       let hints = try await directory?.hints(of: unopened) ?? [:]
       for (name, stored) in hints where end(of: name) != .deleted || isShared { remember(stored.hint) }
       let needsRetention = settings.retention.isBounded
-      await visit(unopened.filter { hints[$0].map { !$0.isCurrent || needsRetention && !$0.hint.hasRetention } ?? true })
+      await visit(
+        unopened.filter { hints[$0].map { !$0.isCurrent || needsRetention && !$0.hint.hasRetention } ?? true })
       count += page.count
       page = page.count < Self.scanPage ? [] : try await names(after: page.last, limit: Self.scanPage)
     }

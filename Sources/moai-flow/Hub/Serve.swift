@@ -132,7 +132,8 @@ struct Serve: AsyncParsableCommand {
     let settings = try ServeSettings(
       data: data, project: project, engine: engine, host: host, port: port, auth: auth, retention: retention,
       failureDetection: failureDetection, logLevel: logLevel, heartbeat: heartbeatMs, idleTimeout: idleTimeoutMs,
-      askAfter: askAfterMs, answerWithin: answerWithinMs, allowedOrigins: allowOrigin, maxMemory: maxMemory, swarmQuota: swarmQuota, file: config)
+      askAfter: askAfterMs, answerWithin: answerWithinMs, allowedOrigins: allowOrigin, maxMemory: maxMemory,
+      swarmQuota: swarmQuota, file: config)
     var configuration = HubConfiguration()
     configuration.host = settings.host
     configuration.port = settings.port

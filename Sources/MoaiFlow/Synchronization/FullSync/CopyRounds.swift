@@ -89,7 +89,8 @@ extension Swarm {
         if servesAlone, !machine.copyFeeds.isAttached(copy) {
           if record.isInProcess { return nil }
           // A copy whose hub has stopped could not connect before this process began.
-          absence = absence ?? min(machine.instant.monotonic - (options.servedSince ?? openedAt), machine.now - record.lastSeen)
+          absence =
+            absence ?? min(machine.instant.monotonic - (options.servedSince ?? openedAt), machine.now - record.lastSeen)
         }
         return absence ?? 0 < Swarm.copyExpiry
           ? KnownCopy(id: copy, agent: record.owner, isPresent: absence == nil) : nil
