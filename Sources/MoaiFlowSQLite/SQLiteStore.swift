@@ -109,7 +109,7 @@ public final class SQLiteStore: JournalStore, SwarmSharingStore {
     let journal = SQLiteJournal(swarm: row, after: past, file: file)
     if hasLeftovers, !file.isReadOnly {
       // Nobody waits for it; it ends at the latest when the store is closed.
-      Task { try? await journal.removeLeftovers() }
+      Task { try? await journal.eraseTrimmed() }
     }
     return journal
   }

@@ -9,7 +9,9 @@ extension HubSwarms {
   }
 
   nonisolated func exists(_ name: SwarmName) async throws(JournalError) -> Bool {
-    do throws(JournalError) { _ = try await store.open(name) } catch .noSuchSwarm { return false } catch .damaged, .corrupt {
+    do throws(JournalError) { _ = try await store.open(name) } catch .noSuchSwarm { return false } catch .damaged,
+      .corrupt
+    {
       // A damaged swarm is listed too.
     }
     return true

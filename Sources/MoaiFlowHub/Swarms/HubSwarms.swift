@@ -28,7 +28,7 @@ actor HubSwarms {
   let isShared: Bool
   let configuration: HubConfiguration
   private(set) var options: SwarmOptions
-  let pins: SwarmPins
+  nonisolated let pins: SwarmPins
   let memory: MemoryGauge?
   private let openings = WeightedSemaphore(capacity: 16)
   var closed = ClosedSwarms()

@@ -1,0 +1,46 @@
+"""Each hub of a cluster holds only the swarms that it serves (docs/internals/OpenSwarms.md)."""
+
+import contextlib
+
+import pytest
+from nats_servers import ENVIRONMENT, PROGRAM, Servers
+from real_hub import RealHub, eventually
+
+pytestmark = [pytest.mark.real_time, pytest.mark.skipif(not PROGRAM, reason="SKIPPED: there is no nats-server")]
+
+
+@pytest.fixture
+def hubs(monkeypatch):
+    for name, value in (ENVIRONMENT | {"MOAI_FLOW_SWARM_IDLE_MS": "200"}).items():
+        monkeypatch.setenv(name, value)
+    with contextlib.closing(Servers(1)) as servers, contextlib.ExitStack() as stack:
+        yield [stack.enter_context(contextlib.closing(RealHub("--engine", servers.url))) for _ in range(2)]
+
+
+def open_counts(hubs):
+    return [hub.metric("moai_flow_swarms_open") for hub in hubs]
+
+
+def test_a_hub_reports_anothers_swarm_and_takes_over_its_lease(hubs):
+    leased = 'moai_flow_tasks{swarm="acme",state="leased"}'
+    with contextlib.closing(hubs[0].client) as client:
+        client.create_swarm("acme")
+        ann = client.swarm("acme").join("ann")
+        ann.register(heartbeat_interval_ms=600_000)
+        ann.add_task("work")
+        (lease,) = ann.claim()
+        eventually(lambda: hubs[1].metric(leased) == 1 and open_counts(hubs) == [1, 0])
+        ann.renew(lease.token, lease_ms=1_000)
+    hubs[0].kill()
+    eventually(lambda: hubs[1].metric(leased) == 0, 90)
+
+
+def test_a_closed_swarms_deadline_outlives_its_hub(hubs):
+    with contextlib.closing(hubs[0].client) as client:
+        client.create_swarm("acme", {"policies": [{"pattern": "session", "retention": {"idle_ms": 3_000}}]})
+        state = client.swarm("acme").join("ann").state
+        state.set("session", 1)
+        state.set("lasting", 1)
+    eventually(lambda: open_counts(hubs) == [0, 0])
+    hubs[0].kill()
+    eventually(lambda: hubs[1].metric('moai_flow_swarm_keys{swarm="acme"}') == 1)

@@ -1,0 +1,100 @@
+"""A hub's memory limit, and the quota of its swarms."""
+
+import contextlib
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from moaiflow import Hub, HubError
+from real_hub import RealHub, eventually
+
+
+@contextlib.contextmanager
+def serving(*options):
+    with contextlib.closing(RealHub(*options)) as hub, contextlib.closing(Hub(hub.url, patience=0)) as client:
+        yield hub, client
+
+
+def fill(add, attempts=200):
+    """Calls a function until the hub refuses it. Returns the number of accepted calls, and the reason."""
+    for number in range(attempts):
+        try:
+            add(number)
+        except HubError as error:
+            assert (error.status, error.code) == (503, "over_limit")
+            return number, str(error)
+    pytest.fail("the hub refused nothing")
+
+
+@pytest.mark.parametrize("add", [
+    lambda ann, n, text: ann.state.set(f"k{n}", text),
+    lambda ann, n, text: ann.state.put("map", f"k{n}", text),
+    lambda ann, n, text: ann.state.merge(f"k{n}", {"text": text}),
+    lambda ann, n, text: ann.memory.store("notes", f"k{n}", text),
+    lambda ann, n, text: ann.add_task(text),
+], ids=["set", "put", "merge", "memory", "task"])
+def test_a_quota_counts_each_kind_of_data_across_a_crash(add):
+    with serving("--swarm-quota", "100kB") as (hub, client):
+        ann = client.swarm().join("ann")
+        count, reason = fill(lambda n: add(ann, n, "x" * 10_000))
+        assert count == 9 and "--swarm-quota" in reason
+        hub.kill()
+        hub.start()
+        assert fill(lambda n: add(ann, 100 + n, "x" * 10_000))[0] == 0
+        client.create_swarm("other")
+        add(client.swarm("other").join("ann"), 0, "x" * 10_000)
+
+
+def test_a_full_swarm_finishes_its_work_and_keeps_typing_for_later():
+    with serving("--swarm-quota", "100kB") as (hub, client):
+        ann = client.swarm().join("ann")
+        ann.add_task("work")
+        ann.state.set("large", "x" * 90_000)
+        with ann.state.copy("doc", initial={"text": ""}) as copy:
+            fill(lambda n: ann.state.set(f"k{n}", "x" * 100))
+            ann.register()
+            (lease,) = ann.claim()
+            ann.renew(lease.token)
+            ann.complete(lease.token, "done")
+            ann.state.set("large", "y" * 90_000)
+            edit = copy.append_text("/text", "typed " * 100)
+            refusals = (
+                'hb_request_errors_total{error_type="503",http_request_method="POST",'
+                'http_route="/v1/swarms/{swarm}/copies/{copy}/edits"}')
+            eventually(lambda: hub.metric(refusals))
+            ann.state.delete("large")
+            edit.wait(30)
+        assert ann.state.value("doc") == {"text": "typed " * 100}
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="SKIPPED: it needs prlimit and /proc")
+def test_a_limited_hub_refuses_only_when_no_swarm_can_close():
+    text = "x" * 2_000_000
+    with serving("--max-memory", "256MB") as (hub, client):
+        def add(number):
+            client.create_swarm(f"s{number}")
+            ann = client.swarm(f"s{number}").join("ann")
+            ann.register(heartbeat_interval_ms=600_000)
+            ann.state.set("text", text)
+            return ann
+
+        count, reason = fill(add)
+        assert count > 5 and "--max-memory" in reason
+        for number in range(count):
+            client.swarm(f"s{number}").join("ann").unregister()
+        for number in range(count, 2 * count):
+            add(number).unregister()
+        assert all(client.swarm(f"s{number}").state.value("text") == text for number in range(2 * count))
+        peak = re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{hub.process.pid}/status").read_text())
+        assert int(peak[1]) * 1024 < 256_000_000
+
+
+@pytest.mark.parametrize("size", ["lots", "0", "1e9", "5TBs", "9" * 30, ""])
+def test_a_bad_size_is_refused(size, tmp_path):
+    command = [os.environ["MOAI_FLOW"], "serve", "--data", tmp_path, "--port", "0", "--max-memory", size]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert result.returncode == 2 and "such as 512MB" in result.stderr

@@ -1,0 +1,36 @@
+"""Clients of 0.6.0 do not know that a step can be contested."""
+
+import contextlib
+import importlib.util
+import sys
+from pathlib import Path
+
+from real_hub import RealHub, eventually
+
+TESTS = Path(__file__).resolve().parents[1]
+sys.path.insert(0, str(TESTS / "Scenarios"))
+
+from fault_proxy import FaultProxy  # noqa: E402
+
+
+def test_two_retyped_digits_do_not_become_a_number():
+    spec = importlib.util.spec_from_file_location("moaiflow_0_6_0", TESTS / "Released" / "18c58109" / "moaiflow.py")
+    released = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(released)
+    with contextlib.ExitStack() as stack:
+        hub = stack.enter_context(contextlib.closing(RealHub(holds_time=True)))
+        proxy = stack.enter_context(contextlib.closing(FaultProxy(hub.port)))
+        near = stack.enter_context(contextlib.closing(released.Hub(hub.url))).swarm()
+        far = stack.enter_context(contextlib.closing(released.Hub(f"http://127.0.0.1:{proxy.port}"))).swarm()
+        near.set_policy({"pattern": "doc", "merge": {"/text": "text"}})
+        ann = near.join("ann").state.copy("doc", initial={"text": "Wait 5 seconds."})
+        bob = far.join("bob").state.copy("doc")
+        proxy.silence()
+        ann.replace_text("/text", 5, 6, "").wait()
+        bob.replace_text("/text", 5, 6, "9")
+        proxy.disconnect()
+        eventually(lambda: ann.value["text"] == "Wait 9 seconds.")
+        with contextlib.suppress(released.EditRejected):
+            ann.replace_text("/text", 5, 5, "6").wait()
+        assert near.state.value("doc") == {"text": "Wait 9 seconds."}
+        assert len(list(near.state.conflicts())) == 1
