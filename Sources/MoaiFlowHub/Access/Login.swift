@@ -14,7 +14,7 @@ final class Login: Sendable {
 
   let issuer: TokenIssuer
   let subject: String?
-  /// What the claims grant. Its ID is the issuer's, so an MCP session outlasts the renewal of a token.
+  /// The rights that the claims grant. The ID is the issuer's, so an MCP session outlasts the renewal of a token.
   let rights: AccessToken
   private let validFrom: Int64
   /// The swarm that the token has opened at this hub.
