@@ -39,6 +39,10 @@ extension Refusal {
       return .document(.conflict(RefusedMerge(id: merge.id, conflicts: conflicts, conflictCount: merge.conflictCount)))
     case .document(.checkFailed(let key, _)): return .document(.checkFailed(key, .root))
     case .copy(.invalidEdit(let key, _)): return .copy(.invalidEdit(key, Refusal.erasedDetails))
+    case .reservation(.taken(let taken)):
+      return .reservation(
+        .taken(
+          .init(what: Refusal.erasedDetails, agent: taken.agent, purpose: "", since: taken.since, until: taken.until)))
     default: return self
     }
   }
