@@ -80,6 +80,7 @@ actor HubSwarms {
       logger.warning("a swarm is unavailable", metadata: ["swarm": "\(name)", "error": "\(error)"])
     }
     options.historyIndexes = configuration.historyIndexes
+    options.closedSwarmNotes = ClosedSwarmNotes()
     options.signatureVerifier = Ed25519Verifier()
     // Of a hub's 64 clients a hundredth waits a third longer with four times as many entries. While somebody loads many keys, others wait as
     // long as it takes to gather what they changed: 4 ms for so many, three times that for half a MiB of small ones.

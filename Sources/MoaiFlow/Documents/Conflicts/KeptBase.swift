@@ -82,7 +82,7 @@ extension Swarm {
       }
       sight.value = past.flatMap { try? base.patch.applied(to: $0) }
       if sight.value == nil || (try? request.values[write.key]?.restore(&document, &sight)) == nil {
-        let sides = await MergeLane.run(bytes: versions.snapshot.size) {
+        let sides = await MergeLane.run(for: versions.epoch, bytes: versions.snapshot.size) {
           base.excerpt?.sides(in: versions.currentValue())
         }
         if case .value = document.content, let written = sides?.written { document.content = .value(written) }

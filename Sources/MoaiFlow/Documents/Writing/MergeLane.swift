@@ -23,7 +23,7 @@ package final class MergeLane: Sendable {
 
   /// - Parameter swarm: the epoch of the swarm whose turn the work takes.
   package static func run<Result: Sendable, Failure>(
-    for swarm: Epoch? = nil, bytes: Int, _ work: @Sendable () throws(Failure) -> Result
+    for swarm: Epoch?, bytes: Int, _ work: @Sendable () throws(Failure) -> Result
   ) async throws(Failure) -> Result {
     guard bytes > smallBytes else { return try work() }
     let lane = bytes > mediumBytes ? large : medium
