@@ -38,7 +38,9 @@ if TYPE_CHECKING:
 MAX_VALUE_BYTES = 512 << 10
 MAX_KEY_BYTES = 512
 _MAX_WRITES = 1_000
-_MAX_REQUEST_BYTES = (4 << 20) - 1_024
+MAX_REQUEST_BYTES = (4 << 20) - 1_024
+# A batch becomes one journal entry. This size fits in NATS's default `max_payload` of 1 MiB.
+MAX_ENTRY_BYTES = 900_000
 
 # The parent of a blob's first deltas. It sorts before the name of any delta.
 ROOT = "blob"
@@ -107,8 +109,8 @@ def guard(key: str, revision: int, **fields: Any) -> Write:
     return {"state_key": key, "if_revision": revision, "ops": puts or [{"op": "remove_field", "field": "absent"}]}
 
 
-def batches(writes: Iterable[Write], reserved: int = 0) -> Iterator[list[Write]]:
-    """Groups writes into as few requests as possible, each with room for `reserved` more small writes."""
+def batches(writes: Iterable[Write], reserved: int = 0, *, limit: int = MAX_ENTRY_BYTES) -> Iterator[list[Write]]:
+    """Groups writes into requests of up to `limit` bytes, each with room for `reserved` more small writes."""
     batch: list[Write] = []
     room = 0
     for write in writes:
@@ -116,11 +118,23 @@ def batches(writes: Iterable[Write], reserved: int = 0) -> Iterator[list[Write]]
         if size > room or len(batch) + reserved == _MAX_WRITES:
             if batch:
                 yield batch
-            batch, room = [], _MAX_REQUEST_BYTES - reserved * 4 * MAX_KEY_BYTES
+            batch, room = [], limit - reserved * 4 * MAX_KEY_BYTES
         batch.append(write)
         room -= size
     if batch:
         yield batch
+
+
+def write_all(writes: Iterable[Write]) -> Steps[None]:
+    """Applies the writes atomically if the hub can store that much at once, and otherwise in several batches."""
+    for batch in batches(writes, limit=MAX_REQUEST_BYTES):
+        try:
+            yield from _steps.write(batch)
+        except HubError as error:
+            if error.code != "too_large" or error._may_have_applied:
+                raise
+            for part in batches(batch):
+                yield from _steps.write(part)
 
 
 def delete_keys(keys: Iterable[str]) -> Steps[None]:

@@ -63,7 +63,7 @@ class Mover:
         writes: list[Write] = []
         for file in files:
             writes += [storage.deletion(file.key, file.revision), storage.creation(targets[file.key], file.content)]
-        if len(list(_blobs.batches(writes))) > 1:
+        if len(list(_blobs.batches(writes, limit=_blobs.MAX_REQUEST_BYTES))) > 1:
             raise _too_large(source)
         yield from storage.commit(source, writes)
         for key, target in targets.items():

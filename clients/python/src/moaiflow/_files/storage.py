@@ -101,7 +101,7 @@ def commit_document(path: str, write: Write) -> Steps[Guesses | None]:
 def overwrite(root: Root, key: str, content: Content, replaced: File | None) -> Steps[None]:
     """Stores content of any size, in parts if necessary. It raises `Outdated` unless the file is still `replaced`."""
     path = root.path(key)
-    limit = min((yield from _steps.value_limit()), _BATCH_BYTES)
+    limit = min((yield from _steps.value_limit()), _blobs.MAX_ENTRY_BYTES)
     earlier = replaced.parts if replaced else ()
     current = parts.split(root, content, limit, earlier) if stored_size(path, content) > limit else []
     added = [part for part in current if part not in earlier]

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from langgraph.store.base import BaseStore, GetOp, IndexConfig, ListNamespacesOp, Op, PutOp, Result, SearchOp, TTLConfig
 
-from .. import _blobs, _steps
+from .. import _blobs
 from .._cache import DEFAULT_CACHE_BYTES
 from .._steps import Runner, Steps
 from ._catalog import Catalog
@@ -30,7 +30,8 @@ class SwarmStore(BaseStore):
     """A LangGraph `BaseStore` that graphs in any number of threads and processes can share.
 
     Each item is the key `PREFIX/NAMESPACE/…/KEY` of the shared state, so `moai-flow state history` shows who wrote it
-    and `moai-flow state rewind` undoes a write. The puts of one batch are atomic up to 1,000 items and 4 MiB.
+    and `moai-flow state rewind` undoes a write. The puts of one batch are atomic up to 1,000 items and 4 MiB,
+    or on a cluster up to the `max_payload` of NATS.
 
     A search returns the most recently written items first. With `index`, a search that has a `query` returns the most
     similar items first. `created_at` is the time of the last write, as in LangGraph's `InMemoryStore`.
@@ -110,6 +111,5 @@ class SwarmStore(BaseStore):
             texts = self._embedder.texts(op) if self._embedder else []
             encoded = [encode_vector(vectors.documents[text]) for text in texts]
             writes.append(item_write(self._prefix, key, op.value, op.ttl, encoded))
-        for batch in _blobs.batches(writes):
-            yield from _steps.write(batch)
+        yield from _blobs.write_all(writes)
         return results
