@@ -7,6 +7,7 @@ import time
 import uuid
 from typing import Any, TypedDict
 
+from counting_relay import counting_relay
 from langgraph.checkpoint.postgres.aio import AsyncPostgresSaver
 from langgraph.graph import END, START, StateGraph
 from moaiflow import AsyncHub
@@ -48,6 +49,13 @@ async def steps_per_second(savers: list[Any]) -> float:
     for config in configs:
         assert (await graphs[0].aget_state(config)).values["step"] == STEPS
     return len(graphs) * times * STEPS / seconds
+
+
+async def requests_per_step(hub_port: int) -> float:
+    async with counting_relay(hub_port) as (port, traffic), AsyncHub(f"http://127.0.0.1:{port}") as hub:
+        await steps_per_second([SwarmSaver(hub.swarm().join("graph"))])
+        # One more run warms up.
+        return traffic.requests / ((RUNS[1] + 1) * STEPS)
 
 
 async def compare_savers(hub: str, database: str) -> dict[str, tuple[float, float]]:

@@ -6,10 +6,11 @@ The logic is written as generators that yield calls and receive their results. A
 from __future__ import annotations
 
 import asyncio
+import threading
 import time
-from collections.abc import AsyncIterator, Callable, Generator, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from moaiflow import Member, Merged, Reading
 
@@ -21,6 +22,10 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 PAGE_SIZE = 1_000
+# The longest that a thread lingers. It loses this much time if the event does not come.
+_LINGER_SECONDS = 0.001
+
+Event = threading.Event | asyncio.Event
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,11 +59,15 @@ class _Request:
 
 
 @dataclass(frozen=True)
-class _Pause:
-    seconds: float
+class _Local:
+    """A step without a request, in its form for threads and its form for an event loop."""
+
+    blocking: Callable[[], Any]
+    asynchronous: Callable[[], Awaitable[Any]]
 
 
-Steps = Generator[_Request | _Pause, Any, T]
+_Step = _Request | _Local
+Steps = Generator[_Step, Any, T]
 
 
 def read(key: str) -> Steps[Reading | None]:
@@ -122,7 +131,41 @@ def value_limit() -> Steps[int]:
 
 
 def pause(seconds: float) -> Steps[None]:
-    yield _Pause(seconds)
+    yield _Local(lambda: time.sleep(seconds), lambda: asyncio.sleep(seconds))
+
+
+def new_event() -> Steps[Event]:
+    """Creates the kind of event that these steps can wait for."""
+
+    async def create() -> Event:
+        return asyncio.Event()
+
+    event: Event = yield _Local(threading.Event, create)
+    return event
+
+
+def wait(event: Event, seconds: float | None = None) -> Steps[None]:
+    """Waits until the event is set or the time has passed."""
+
+    async def wait_in_loop() -> None:
+        waiting = cast("asyncio.Event", event).wait()
+        if seconds is None:
+            await waiting
+            return
+        # Before Python 3.12, `wait_for` loses a cancellation that arrives together with the event.
+        task = asyncio.ensure_future(waiting)
+        try:
+            await asyncio.wait([task], timeout=seconds)
+        finally:
+            task.cancel()
+
+    yield _Local(lambda: cast("threading.Event", event).wait(seconds), wait_in_loop)
+
+
+def linger(event: Event) -> Steps[None]:
+    """Gives the tasks or threads that are ready to run a chance to set the event."""
+    if not event.is_set():
+        yield _Local(lambda: cast("threading.Event", event).wait(_LINGER_SECONDS), lambda: asyncio.sleep(0))
 
 
 class Runner:
@@ -132,13 +175,13 @@ class Runner:
         self._state = member.state
         self._is_blocking = isinstance(member, Member)
         # The loop that an `AsyncMember` was last used on.
-        self._loop = _running_loop()
+        self._loop = running_loop()
 
     def run(self, steps: Steps[T]) -> T:
         if self._is_blocking:
             return self._run_blocking(steps)
         # LangGraph runs the synchronous nodes of an async graph in threads, where they can call blocking methods.
-        if self._loop is None or not self._loop.is_running() or self._loop is _running_loop():
+        if self._loop is None or not self._loop.is_running() or self._loop is running_loop():
             raise RuntimeError(
                 "a blocking method was called with an AsyncMember; use the async methods, such as 'ainvoke' and "
                 "'aget_state', or pass a Member from 'Hub' instead")
@@ -163,6 +206,8 @@ class Runner:
         except StopIteration as end:
             value: T = end.value
             return value
+        finally:
+            steps.close()
 
     async def _run_async(self, steps: Steps[T]) -> T:
         try:
@@ -177,25 +222,28 @@ class Runner:
         except StopIteration as end:
             value: T = end.value
             return value
+        finally:
+            # After a cancellation, this runs the `finally` blocks of the steps.
+            steps.close()
 
-    def _perform_blocking(self, step: _Request | _Pause) -> Any:
-        if isinstance(step, _Pause):
-            return time.sleep(step.seconds)
+    def _perform_blocking(self, step: _Step) -> Any:
+        if isinstance(step, _Local):
+            return step.blocking()
         if step.keep is None:
             return step.send(self._state)
         items: Iterator[Any] = step.send(self._state)
         return [item for item in items if step.keep(item)]
 
-    async def _perform_async(self, step: _Request | _Pause) -> Any:
-        if isinstance(step, _Pause):
-            return await asyncio.sleep(step.seconds)
+    async def _perform_async(self, step: _Step) -> Any:
+        if isinstance(step, _Local):
+            return await step.asynchronous()
         if step.keep is None:
             return await step.send(self._state)
         items: AsyncIterator[Any] = step.send(self._state)
         return [item async for item in items if step.keep(item)]
 
 
-def _running_loop() -> asyncio.AbstractEventLoop | None:
+def running_loop() -> asyncio.AbstractEventLoop | None:
     try:
         return asyncio.get_running_loop()
     except RuntimeError:

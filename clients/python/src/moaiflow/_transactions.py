@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, NoReturn
 
@@ -184,6 +185,17 @@ class Transaction(View):
         if self._is_optimistic:
             raise Conflict
         yield from super().verify()
+
+    def collect(self, bodies: Sequence[Callable[[Transaction], Steps[None]]]) -> Steps[None]:
+        """Adds independent changes. Raises `StorageError` if they are too large to share a commit."""
+        for body in bodies:
+            count = len(self._writes)
+            yield from body(self)
+            # The other bodies' writes would not check the cached records that made this change seem unnecessary.
+            if self._is_optimistic and len(self._writes) == count:
+                raise Conflict
+            if len(bodies) > 1 and self._unsent_bytes > _blobs.MAX_ENTRY_BYTES:
+                raise StorageError(f"{len(bodies)} changes of {self.scope.head_key} do not fit in one commit")
 
     def add_delta(self, base: Blob, data: bytes) -> Blob:
         return self._upload.add_delta(base, data)

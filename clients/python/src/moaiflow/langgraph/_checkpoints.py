@@ -16,6 +16,7 @@ from langgraph.checkpoint.base import (
 )
 
 from .._blobs import StorageError
+from .._group_commit import GroupCommitter
 from .._records import Database, Scope, plain_name, segment
 from .._steps import PAGE_SIZE, Steps
 from .._transactions import Content, Record, Transaction, View
@@ -94,9 +95,10 @@ def _snapshots(parent: Record | None, channels: Iterable[str]) -> dict[str, str]
 
 
 class Checkpoints:
-    def __init__(self, database: Database, codec: Codec) -> None:
+    def __init__(self, database: Database, codec: Codec, committer: GroupCommitter) -> None:
         self.database = database
         self.codec = codec
+        self._committer = committer
 
     def put(
         self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata,
@@ -118,6 +120,9 @@ class Checkpoints:
         serialized_checkpoint = self.codec.serialize({k: v for k, v in checkpoint.items() if k != "channel_values"})
         serialized_metadata = self.codec.serialize(metadata)
         serialize = functools.cache(lambda channel: self.codec.serialize(values[channel]))
+        # The graph's next step can modify these values while the commit waits for its turn.
+        for channel in values.keys() & new_versions.keys():
+            serialize(channel)
         # Only LangGraph's `DeltaChannel`s have counters.
         counters: Any = metadata.get("counters_since_delta_snapshot") or {}
 
@@ -167,7 +172,8 @@ class Checkpoints:
                 pointer = {"id": max(id, latest.document["id"]), "puts": latest.document["puts"] + 1}
             transaction.put(f"latest/{segment(namespace)}", pointer, replaces=latest)
 
-        yield from thread_scope(self.database, thread_id).update(change, cached=True)
+        scope = thread_scope(self.database, thread_id)
+        yield from self._committer.update(scope, f"latest/{segment(namespace)}", change, expects_more=False)
         return _config(thread_id, namespace, id)
 
     def put_writes(
@@ -198,7 +204,9 @@ class Checkpoints:
                 transaction.put(name, {"task": task_id, "writes": merged}, replaces=existing)
 
         if serialized:
-            yield from thread_scope(self.database, settings["thread_id"]).update(change, cached=True)
+            scope = thread_scope(self.database, settings["thread_id"])
+            # LangGraph saves a checkpoint right after the last writes that lead to it.
+            yield from self._committer.update(scope, name, change, expects_more=True)
 
     def get(self, config: RunnableConfig) -> Steps[CheckpointTuple | None]:
         def find(view: View) -> Steps[CheckpointTuple | None]:

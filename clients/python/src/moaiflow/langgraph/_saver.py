@@ -15,6 +15,7 @@ from langgraph.checkpoint.base import (
 
 from .._blobs import MAX_VALUE_BYTES
 from .._cache import DEFAULT_CACHE_BYTES
+from .._group_commit import GroupCommitter
 from .._records import Database
 from .._steps import Runner
 from . import _maintenance
@@ -51,6 +52,7 @@ class SwarmSaver(BaseCheckpointSaver[Any]):
         super().__init__(serde=serde)
         self._runner = Runner(member)
         self._database = Database(prefix, value_bytes, format=FORMAT, cache_bytes=cache_bytes // 4)
+        self._committer = GroupCommitter()
         self._chains = Chains(cache_bytes * 3 // 4)
         self._codec = Codec(self.serde, self._chains)
 
@@ -59,7 +61,7 @@ class SwarmSaver(BaseCheckpointSaver[Any]):
         # LangGraph copies a checkpointer and replaces its `serde`, so this cannot be built once.
         if self._codec.serde is not self.serde:
             self._codec = Codec(self.serde, self._chains)
-        return Checkpoints(self._database, self._codec)
+        return Checkpoints(self._database, self._codec, self._committer)
 
     def get_next_version(self, current: Any, channel: None) -> Any:
         return next_version(current)
