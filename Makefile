@@ -229,6 +229,13 @@ bench-documents: setup ## measure documents, or only PART=disk, scaling, old-bas
 	@Tools/build --configuration release --product moai-flow
 	PYTHONPATH=Tools/peers python3 -B Tools/bench/documents .build/release/moai-flow $(PART)
 
+.PHONY: bench-tenants
+bench-tenants: setup ## measure a hub with 100,000 swarms; choose with ROWS="idle cluster" and SIZES="--swarms 5000"
+	@Tools/test-programs.sh
+	@Tools/build --configuration release --product moai-flow
+	PATH="$(CURDIR)/.build-tools/bin:$$PATH" PYTHONPATH=Tools/peers python3 -B Tools/bench/tenants \
+	  .build/release/moai-flow $(ROWS) $(SIZES)
+
 .PHONY: bench-merge
 bench-merge: setup ## time the merge alone, on ordinary inputs and on the worst known ones
 	@Tools/build --configuration release --product merge-bench

@@ -4,6 +4,7 @@ import contextlib
 import select
 import subprocess
 import sys
+import time
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
@@ -27,6 +28,10 @@ class HubProcess:
             sys.exit(f"error: the hub did not start: {' '.join(command)}")
         self.url = line.split()[-1]
         self.port = int(self.url.rpartition(":")[2])
+
+    def cpu_seconds(self) -> float:
+        # Linux's clock_getcpuclockid, which Python lacks.
+        return time.clock_gettime(~self.pid << 3 | 2)
 
     def stop(self) -> None:
         """The hub saves a checkpoint, and moves SQLite's write-ahead log into the database."""

@@ -38,9 +38,9 @@ class Connection:
     reader: asyncio.StreamReader
     writer: asyncio.StreamWriter
 
-    async def request(self, path: str, body: bytes | None = None) -> Response:
-        """Sends a GET, or a POST with an idempotency key, as the clients do."""
-        head = f"{'GET' if body is None else 'POST'} {path} HTTP/1.1\r\nHost: 127.0.0.1\r\n"
+    async def request(self, path: str, body: bytes | None = None, method: str = "POST") -> Response:
+        """Sends a GET, or a body with an idempotency key, as the clients do."""
+        head = f"{'GET' if body is None else method} {path} HTTP/1.1\r\nHost: 127.0.0.1\r\n"
         if body is not None:
             head += f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n"
             head += f"Idempotency-Key: {uuid.uuid4()}\r\n"
@@ -87,5 +87,4 @@ class Hub:
 
     def cpu_seconds(self) -> float:
         assert self.process
-        # Linux's clock_getcpuclockid, which Python lacks.
-        return time.clock_gettime(~self.process.pid << 3 | 2)
+        return self.process.cpu_seconds()
