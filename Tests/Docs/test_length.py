@@ -1,6 +1,6 @@
 """Keeps the manual short enough to finish. Words are counted as by `wc -w`, including code.
 
-If a limit is reached, remove repetition first. Then move special cases to docs/reference.
+If a limit is reached, remove repetition first. Keep every reason and limit that still holds.
 """
 
 import unittest
@@ -24,3 +24,6 @@ class LengthTests(unittest.TestCase):
         counts = {page.name: words(page) for page in DOCS.glob("*.md")}
         longest = sorted(counts.items(), key=lambda item: -item[1])[:5]
         self.assertLess(sum(counts.values()), 40_000, f"the longest guides are {longest}")
+
+    def test_the_guides_and_the_reference_have_at_most_80700_words(self) -> None:
+        self.assertLessEqual(sum(map(words, [*DOCS.glob("*.md"), *DOCS.glob("reference/*.md")])), 80_700)
