@@ -1,9 +1,10 @@
 public import MoaiFlow
 import Synchronization
 
-/// Where a store gets its randomness from.
+/// Where a store gets its time and its randomness from.
 struct ClusterSource: Sendable {
   let random: @Sendable () -> UInt64
+  let now = SwarmOptions().wallMilliseconds
 }
 
 /// Journals that several hubs write at once, over any engine that has what ``BlobStore`` asks for.
@@ -97,6 +98,7 @@ public final class ClusterStore: JournalStore, SharedNotes, SwarmSharingStore {
     var record = SwarmRecord(epoch: Epoch(source.random()))
     record.origin = checkpoint?.header.revision ?? 0
     record.pastEpochs = past
+    record.createdAt = source.now()
     do { try await store.makeLog(record.epoch, for: swarm) } catch { throw JournalError(error, swarm) }
     let journal = ClusterJournal(store, source, swarm, record)
     do throws(JournalError) {
@@ -143,6 +145,8 @@ public final class ClusterStore: JournalStore, SharedNotes, SwarmSharingStore {
     for journal in open { await journal.close() }
     await store.close()
   }
+
+  public var noteByteLimit: Int { store.blobLimit }
 
   public func note(_ name: String) async throws(JournalError) -> SharedNote? {
     try check()

@@ -53,7 +53,7 @@ final class HubContext: Sendable {
     self.logger = logger
     swarms = HubSwarms(store: store, configuration, logger: logger)
     if let notes = store as? any SharedNotes {
-      sharedTokens = configuration.tokens.map { SharedTokens($0, notes) }
+      sharedTokens = configuration.tokens.map { SharedTokens($0, notes, logger: logger) }
       sharedSettings = SharedSettings(notes, configuration, logger: logger)
       contact = ClusterContact(notes, limit: configuration.stalenessLimit, logger: logger)
     } else {
@@ -110,8 +110,8 @@ final class HubContext: Sendable {
   /// Ends the streams and waits of those who may no longer ask.
   func endRevoked() {
     let now = now()
-    streams.revoke { access.stillAllows($0, now: now) }
-    waits.revoke { access.stillAllows($0, now: now) }
+    streams.revoke { access.streamAccess($0, now: now) }
+    waits.revoke { access.streamAccess($0, now: now) }
   }
 
   /// Takes the settings that hold at all hubs. While the engine does not answer they stay, and the log hears of that from who writes there.
@@ -121,7 +121,7 @@ final class HubContext: Sendable {
 
   /// The swarm that the request's path names.
   func swarm(of request: HubRequest) async throws(Problem) -> Swarm {
-    try await swarms.swarm(try request.name("swarm", SwarmName.init))
+    try await request.caller.admitted(to: swarms.swarm(try request.name("swarm", SwarmName.init)))
   }
 
   /// Answers a query as fresh as the request asks for.

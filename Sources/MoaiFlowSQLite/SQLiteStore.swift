@@ -93,8 +93,10 @@ public final class SQLiteStore: JournalStore, SwarmSharingStore {
 
   public func create(_ swarm: SwarmName) async throws(JournalError) -> any Journal {
     let newEpoch = sources.newEpoch
+    let now = sources.now
     let row = try await file.writer().change { transaction in
-      try SwarmRows.create(swarm, newEpoch: newEpoch, in: transaction.db)
+      let row = try SwarmRows.create(swarm, newEpoch: newEpoch, in: transaction.db)
+      return try CreationRows.insert(now(), of: row, in: transaction.db)
     }
     return SQLiteJournal(swarm: row, file: file)
   }

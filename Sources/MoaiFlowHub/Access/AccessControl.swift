@@ -180,7 +180,7 @@ final class AccessControl: Sendable {
   }
 
   /// Whether a stream that a caller opened may go on.
-  func stillAllows(_ caller: Caller, now: Int64) -> StreamAccess {
+  func streamAccess(_ caller: Caller, now: Int64) -> StreamAccess {
     switch (caller, contents.withLock { $0.tokens }) {
     case (.anybody, .notNeeded), (.bearer, .notNeeded): .continues
     case (.anybody, .needed), (.stranger, _): .ends(.revoked)
