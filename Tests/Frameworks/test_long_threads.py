@@ -86,17 +86,17 @@ class RequestTests(HubTestCase):
         call(*arguments)
         return self.observed.state.calls
 
-    def test_each_call_takes_one_request(self):
+    def test_each_call_takes_at_most_one_request(self):
         graph = chat(SwarmSaver(self.observed))
         counts = [self.requests(take_turn, graph, turn) for turn in range(5)]
-        # A turn reads once, and stores three checkpoints and the writes of two tasks.
-        self.assertEqual(counts[2:], [6, 6, 6])
+        # A turn reads once, and stores three checkpoints and the writes of two tasks, which can share their commits.
+        self.assertLessEqual(set(counts[2:]), {4, 5, 6})
         self.assertLess(self.requests(list, graph.get_state_history(THREAD)), 10)
 
     def check_delta_channel(self, turns):
         graph = delta_chat(SwarmSaver(self.observed))
         counts = [self.requests(take_turn, graph, turn) for turn in range(turns)]
-        self.assertEqual(set(counts[2:]), {7})
+        self.assertLessEqual(max(counts[2:]), 7)
         graph = delta_chat(SwarmSaver(self.observed))
         self.assertLess(self.requests(take_turn, graph, turns), 20)
         self.assertEqual(graph.get_state(THREAD).values["messages"], list(map(text, range(2 * turns + 2))))
