@@ -191,7 +191,7 @@ def test_an_idle_copy_renews_its_token(hub, issuer):
         copy = client.swarm("acme").join("kim").state.copy("plan")
         hub.advance(600_000)
         eventually(lambda: len(tokens) == 2)
-        other.swarm("acme").join("ann").state.edit("plan", {"op": "set", "path": "/log", "value": [1]})
+        other.swarm("acme").join("ann").state.update("plan", lambda _: {"log": [1]})
         eventually(lambda: copy.value["log"] == [1])
 
 
