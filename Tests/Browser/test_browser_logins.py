@@ -89,9 +89,10 @@ class LoginGuideTests(BrowserClientTestCase):
         self.log_in("customer-1", ["", "0"])
         self.type_and_count("our plan", ["our plan", "2"])
         self.hub.advance(600_000)
-        eventually(lambda: self.log.read_text().count("POST /token") == 2)
-        self.hub.advance(600_000)
         self.type_and_count(" grows", ["our plan grows", "3"])
+        # An idle page renews its token too.
+        self.hub.advance(600_000)
+        eventually(lambda: self.log.read_text().count("POST /token") == 3)
 
         self.log_in("customer-2", ["", "0"])
         self.type_and_count("mine", ["mine", "1"])
