@@ -63,7 +63,7 @@ package indirect enum ChangeExcerpt: Sendable, Hashable {
     }
   }
 
-  /// A version with the changed parts as their author saw them, and as it wrote them. Nil if their parent is gone.
+  /// A version with the changed parts as their author saw them, and as it wrote them. Nil if their place is lost.
   package func sides(in value: StateValue?) -> (base: StateValue?, written: StateValue?)? {
     switch self {
     case .whole(let base, let written): return (base, written)
@@ -77,11 +77,13 @@ package indirect enum ChangeExcerpt: Sendable, Hashable {
       }
       return (value.with(members: base), value.with(members: written))
     case .ranges(let spans, let landmarks):
-      guard let value, let units = value.units else { return nil }
+      guard let value, let units = value.units,
+        let places = landmarks.locate(spans.map(\.place), in: units.map(\.unitName))
+      else { return nil }
       var base: [StateValue] = []
       var written: [StateValue] = []
       var done = 0
-      for (span, place) in zip(spans, landmarks.locate(spans.map(\.place), in: units.map(\.unitName))) {
+      for (span, place) in zip(spans, places) {
         base += units[done..<place.lowerBound] + span.base
         written += units[done..<place.lowerBound] + span.written
         done = place.upperBound

@@ -23,31 +23,35 @@ package struct Landmarks: Sendable, Hashable {
       .sorted { $0.index < $1.index }
   }
 
-  /// The places of ascending ranges in a later version. They do not overlap.
+  /// The places of ascending ranges in a later version, or nil if one of them is uncertain.
   ///
-  /// If an end is uncertain, its range shrinks, possibly to nothing, so that it takes no neighbouring unit.
-  func locate(_ ranges: [Range<Int>], in units: [StateValue]) -> [Range<Int>] {
+  /// An end is certain if a mark touches it. For a range with units, it is enough that the marks around the end have
+  /// kept their distance, because a merge compares those units. Nothing would check the place of an insertion.
+  func locate(_ ranges: [Range<Int>], in units: [StateValue]) -> [Range<Int>]? {
     let places = Self.uniquePlaces(in: units)
     let found = marks.compactMap { mark in places[mark.hash].map { (old: mark.index, new: $0) } }
     var known = [(old: -1, new: -1)]
     known += found.map(\.new).longestAscendingRun().map { found[$0] }
     known.append((old: count, new: units.count))
     var next = 1
-    func locate(_ end: Int, isStart: Bool) -> Int {
+    func locate(_ end: Int, of range: Range<Int>, isStart: Bool) -> Int? {
       while next < known.count - 1, known[next].old < end { next += 1 }
       let before = known[next - 1]
       let after = known[next]
-      if after.old - before.old == after.new - before.new { return before.new + end - before.old }
-      if isStart { return before.old == end - 1 ? before.new + 1 : after.new }
-      return after.old == end ? after.new : before.new + 1
+      if !range.isEmpty, after.old - before.old == after.new - before.new { return before.new + end - before.old }
+      let fromBefore = before.old == end - 1 ? before.new + 1 : nil
+      let fromAfter = after.old == end ? after.new : nil
+      return isStart ? fromBefore ?? fromAfter : fromAfter ?? fromBefore
     }
-    var done = 0
-    return ranges.map { range in
-      let start = locate(range.lowerBound, isStart: true)
-      let end = min(max(done, locate(range.upperBound, isStart: false)), units.count)
-      defer { done = end }
-      return min(max(done, start), end)..<end
+    var located: [Range<Int>] = []
+    for range in ranges {
+      guard let start = locate(range.lowerBound, of: range, isStart: true),
+        let end = locate(range.upperBound, of: range, isStart: false),
+        located.last?.upperBound ?? 0 <= start, start <= end, end <= units.count
+      else { return nil }
+      located.append(start..<end)
     }
+    return located
   }
 
   private static func uniquePlaces(in units: [StateValue]) -> [UInt64: Int] {

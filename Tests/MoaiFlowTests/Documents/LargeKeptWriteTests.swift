@@ -70,9 +70,18 @@ import Testing
     #expect(isRight)
   }
 
-  @Test func aKeptLineWhosePlaceIsUncertainReplacesNothing() async throws {
-    let settled = try await settle(.text, after: [499: "one", 500: "two\nthree", 501: "four"])
-    let isRight = settled == Shape.text.document([499: "ben\none", 500: "two\nthree", 501: "four"])
-    #expect(isRight)
+  @Test(arguments: [["ben"], [], ["line 500", "ben"]])
+  func anUncertainPlaceIsNotGuessed(written: [String]) {
+    func text(replacing range: Range<Int>, with new: [String]) -> StateValue {
+      var lines = (0..<1_000).map { "line \($0)" }
+      lines.replaceSubrange(range, with: new)
+      return StateValue(lines.joined(separator: "\n"))
+    }
+    let base = text(replacing: 0..<0, with: [])
+    let excerpt = ChangeExcerpt(from: base, to: text(replacing: 500..<501, with: written), on: base)
+    #expect(excerpt.sides(in: text(replacing: 499..<503, with: ["rewritten"])) == nil)
+    #expect(
+      excerpt.sides(in: text(replacing: 490..<500, with: ["rewritten"]))?.written
+        == text(replacing: 490..<501, with: ["rewritten"] + written))
   }
 }
