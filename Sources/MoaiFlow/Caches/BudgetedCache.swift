@@ -42,6 +42,8 @@ package final class BudgetedCache<Key: Hashable & Sendable, Value: Sendable>: Ca
       change { $0.entries.removeValue(forKey: key) }
       return
     }
+    // Making room first spares the new entry, unless another thread takes that room.
+    budget.enforceLimit(adding: cost)
     change { state in
       let dropped = state.entries.store(value, for: key, cost: cost)
       if dropped != nil { state.generationStart = nil }

@@ -9,7 +9,6 @@ package final class CacheBudget: Sendable {
     var bytes: Int { get }
     func startGeneration()
     func removeIdle(now: Int64)
-    func removeAll()
   }
 
   private struct WeakMember: Sendable {
@@ -43,9 +42,8 @@ package final class CacheBudget: Sendable {
     enforceLimit()
   }
 
-  package func removeAll() {
-    for cache in caches { cache.removeAll() }
-  }
+  /// Frees most of the memory. The smallest caches stay, such as the notes on what agents have read.
+  package func shrink() { shrink(to: limit / 8) }
 
   /// Drops the entries that have been unused for their cache's lifetime. Call it about once a second.
   ///
@@ -66,11 +64,12 @@ package final class CacheBudget: Sendable {
   func charge(_ bytes: Int) { usedBytes.add(bytes, ordering: .relaxed) }
 
   /// Evicts down to three quarters of the limit, so that one pass over the caches pays for many stores.
-  func enforceLimit() {
-    guard bytes > limit else { return }
+  func enforceLimit(adding cost: Int = 0) {
+    if bytes + cost > limit { shrink(to: limit / 4 * 3 - cost) }
+  }
+
+  private func shrink(to target: Int) {
     eviction.withLock { _ in
-      guard bytes > limit else { return }
-      let target = limit / 4 * 3
       for _ in 0..<CacheBudget.evictionRounds where bytes > target {
         let sizes = caches.map { (cache: $0, bytes: $0.bytes) }.sorted { $0.bytes > $1.bytes }
         for size in sizes where size.bytes > sizes[0].bytes / 2 && bytes > target { size.cache.startGeneration() }

@@ -43,7 +43,7 @@ extension HubSwarms {
         let wanted = bytes + memory.limit.bytes / 20
         memory.trim()
         if memory.needsRelief(for: wanted) {
-          CacheBudget.shared.removeAll()
+          CacheBudget.shared.shrink()
           memory.trim()
         }
         pins.beginRound()

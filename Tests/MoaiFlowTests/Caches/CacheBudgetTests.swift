@@ -20,7 +20,8 @@ import Testing
       #expect(budget.bytes <= 100_000)
       #expect(busy[key] == key)
     }
-    #expect(quiet[0] == -1)
+    budget.shrink()
+    #expect(quiet[0] == -1 && busy.bytes == 0)
   }
 
   @Test("only unused entries age out")
@@ -54,7 +55,7 @@ import Testing
         group.addTask {
           for key in 0..<500 {
             for cache in [common, makeCache()] { cache.store(key, for: key % 50, bytes: key * 20) }
-            if key % 200 == 0 { budget.removeAll() }
+            if key % 200 == 0 { budget.shrink() }
           }
         }
       }
