@@ -88,6 +88,25 @@ extension Swarm {
     return .erased
   }
 
+  /// Omits the removals of keys that an erased checkpoint no longer has. They would store the keys' names again.
+  func withoutErasedNames(_ update: CheckpointUpdate) async throws(JournalError) -> CheckpointUpdate {
+    let previous = machine.checkpointRevision
+    guard previous == machine.core.horizon.revision, machine.core.horizon.movedAt == previous + 1 else { return update }
+    var erased = Set(update.removed.filter(\.namesKey))
+    var position: CheckpointRecord.Position?
+    while !erased.isEmpty {
+      let page = try await journal.checkpointRecords(of: previous, after: position, limit: 1_000)
+      guard let last = page.last else { break }
+      erased.subtract(page.map(\.position))
+      position = last.position
+    }
+    var reduced = CheckpointUpdate(
+      revision: update.revision, header: update.header, upserted: update.upserted,
+      removed: update.removed.filter { !erased.contains($0) }, keepsPrevious: update.keepsPrevious)
+    reduced.follows = update.follows
+    return reduced
+  }
+
   /// Appends an erasure, also while the swarm is closing, and returns its revision.
   func append(_ erasure: Erasure) async throws(SwarmError) -> Revision {
     if let stopped = machine.stopped, stopped != .closed { throw stopped }

@@ -61,8 +61,8 @@ extension Swarm {
     if journal.neighbours != nil { checkpoint.update.follows = machine.checkpointRevision }
     // The next open replays only the entries after this checkpoint.
     await options.historyIndexer?.flush()
-    do {
-      try await journal.save(checkpoint.update)
+    do throws(JournalError) {
+      try await journal.save(withoutErasedNames(checkpoint.update))
       step { $0.noteSaved(checkpoint) }
     } catch {
       step { $0.takeBack(checkpoint, bytes: bytes) }
