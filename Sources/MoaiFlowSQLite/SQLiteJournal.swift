@@ -135,7 +135,11 @@ extension SQLiteJournal: ErasingJournal {
   package func eraseTrimmed() async throws(JournalError) {
     try await settleRuns()
     try await removeReleasedRuns()
-    while try await removeSomeLeftovers() {}
+    do throws(JournalError) {
+      while try await removeSomeLeftovers() {}
+    } catch .damaged {
+      // A trim is the remedy for a torn page, whose row cannot be deleted. `check` then advises moving the swarms.
+    }
     try await file.emptyLog()
   }
 }

@@ -27,7 +27,7 @@ struct SwarmsTrim: SwarmCommand {
         moai-flow move --from swarm-data --to smaller
       """)
 
-  var folderUse: FolderUse { .opens }
+  var folderUse: FolderUse { .finds }
 
   @OptionGroup var swarm: SwarmArgument
   @OptionGroup var confirmation: Confirmation
