@@ -75,7 +75,8 @@ struct FaultTests {
     #expect(text.output.hasPrefix("default\t0\t"))
     #expect(text.errors.contains("swarm \"default\": entry 1 is corrupt"))
     try moai("log").expectFailure(3, "revision 1")
-    try moai("state", "get", "k", "--at", "1").expectFailure(3, "revision 1")
+    // The history index has its own copy of a small value.
+    try moai("state", "get", "k", "--at", "1").expectSuccess("\"\(marker)\"\n")
     try moai("export", folder.path + "/out").expectFailure(3, "revision 1")
     #expect(!FileManager.default.fileExists(atPath: folder.path + "/out"))
     #expect(!FileManager.default.fileExists(atPath: folder.path + "/out.part"))

@@ -63,7 +63,7 @@ def test_a_full_swarm_finishes_its_work_and_keeps_typing_for_later():
             edit = copy.append_text("/text", "typed " * 100)
             refusals = (
                 'hb_request_errors_total{error_type="503",http_request_method="POST",'
-                'http_route="/v1/swarms/{swarm}/copies/{copy}/edits"}')
+                'http_route="/v1/swarms/{swarm}/copies/{copy_id}/edits"}')
             eventually(lambda: hub.metric(refusals))
             ann.state.delete("large")
             edit.wait(30)

@@ -49,7 +49,7 @@ def expire_after(member, milliseconds):
 def test_a_closed_swarm_is_reported_like_an_open_one(hub, ann):
     ann.register()
     ann.add_task("doomed")
-    ann.claim()[0].fail("broken", retry=False)
+    ann.fail(ann.claim()[0].token, "broken", retry=False)
     ann.unregister()
     status = ann.swarm.status()
     wait_for_open(hub, 0)
@@ -101,7 +101,7 @@ def test_a_swarm_closes_only_after_its_notifications(hub, ann, tmp_path):
     hub.start()
     ann.register()
     ann.add_task("doomed")
-    ann.claim()[0].fail("broken", retry=False)
+    ann.fail(ann.claim()[0].token, "broken", retry=False)
     ann.unregister()
     wait_for_open(hub, 0)
     assert json.loads((tmp_path / "events").read_text())["event"] == "task_failed"

@@ -5,6 +5,7 @@ import importlib.util
 import sys
 from pathlib import Path
 
+import pytest
 from real_hub import RealHub, eventually
 
 TESTS = Path(__file__).resolve().parents[1]
@@ -30,7 +31,8 @@ def test_two_retyped_digits_do_not_become_a_number():
         bob.replace_text("/text", 5, 6, "9")
         proxy.disconnect()
         eventually(lambda: ann.value["text"] == "Wait 9 seconds.")
-        with contextlib.suppress(released.EditRejected):
-            ann.replace_text("/text", 5, 5, "6").wait()
+        ann.replace_text("/text", 5, 5, "6")
+        with pytest.raises(released.EditRejected):
+            ann.close()
         assert near.state.value("doc") == {"text": "Wait 9 seconds."}
         assert len(list(near.state.conflicts())) == 1

@@ -193,7 +193,8 @@ struct HubSwarmTests {
       for operation in path.value.objectValue?.fields ?? [] {
         let method = operation.name.string.uppercased()
         guard let schema = operation.value["requestBody"]?["content"]?["application/json"]?["schema"] else {
-          #expect(method == "GET" || method == "DELETE" || concrete == "/v1/backup", "\(method) \(concrete)")
+          let takesNoBody = ["/v1/backup", "/v1/swarms/default/trim"].contains(concrete)
+          #expect(method == "GET" || method == "DELETE" || takesNoBody, "\(method) \(concrete)")
           continue
         }
         bodies += 1
