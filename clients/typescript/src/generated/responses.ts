@@ -976,6 +976,7 @@ export type ErrorCode =
   | "not_yours"
   | "out_of_order"
   | "outcome_unknown"
+  | "over_limit"
   | "question_open"
   | "question_over"
   | "quorum_not_reached"

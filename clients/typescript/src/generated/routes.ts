@@ -70,7 +70,7 @@ export interface Routes {
   };
   "GET /v1/swarms": {
     query: {after?: string; limit?: number};
-    response: {next: string | null; swarms: Array<{swarm: string}>};
+    response: {next: string | null; swarms: Array<{cursor?: string; swarm: string}>};
   };
   "GET ~": {
     query: {atLeast?: number | string; waitMs?: number};
