@@ -94,6 +94,9 @@ struct DocumentPlanner: Sendable {
       patch.report.droppedCount = evaluation.dropped.count
       patch.report.combined = evaluation.combined.prefix(DocumentResult.conflictLimit).map(\.shortened)
       patch.report.combinedCount = evaluation.combined.count
+      if placement != nil, let run = sight.run {
+        patch.noteSharedRemoval(of: run, on: stored, rules: versions.snapshot.rules.adding(sight.rules))
+      }
       // The author has seen only the checked parts, so the result is no base for a whole value.
       if document.base == nil, job.checkedPaths[write.key]?.contains(.root) == false { patch.sent = nil }
       if patch.sent?.recipe != nil { sent[write.key] = evaluation.sent }

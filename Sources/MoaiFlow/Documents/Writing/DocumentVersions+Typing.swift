@@ -48,9 +48,7 @@ extension DocumentVersions {
       return .failure(.unknown)
     }
     var write = PatchWrite(type: type, patch: patch)
-    if steps[0].isContested {
-      write.report.duplicates = [DuplicateChange(path: steps[0].path, index: nil, line: nil, isNumber: false)]
-    }
+    if steps[0].isContested { write.noteSharedRemoval(at: steps[0].path) }
     return .success(write)
   }
 
@@ -104,6 +102,21 @@ extension DocumentVersions {
 }
 
 extension PatchWrite {
+  fileprivate mutating func noteSharedRemoval(at path: DocumentPath) {
+    report.duplicates = [DuplicateChange(path: path, index: nil, line: nil, isNumber: false)]
+  }
+
+  /// Marks a merged run like a placed one, if another agent had already removed the characters that it replaces.
+  mutating func noteSharedRemoval(of run: TypedRun, on stored: StateValue?, rules: MergeRules) {
+    guard run.splice.old.count > 0, rules.isTyped(run.path),
+      let steps = patch.exactSteps(on: stored, isTyped: rules.isTyped), steps.count == 1, let splice = steps[0].splice,
+      splice.old.count == 0, splice.new == run.splice.new,
+      let exact = DocumentPatch(splice, at: steps[0].path.segments[...], in: stored)
+    else { return }
+    patch = exact
+    noteSharedRemoval(at: steps[0].path)
+  }
+
   /// Applies the patch to a value, and returns its exact steps. Nil if it does not fit.
   func exactSteps(advancing value: inout StateValue?, rules: MergeRules) -> [DocumentChange]? {
     guard let next = try? patch.applied(to: value), var steps = patch.exactSteps(on: value, isTyped: rules.isTyped)

@@ -19,7 +19,7 @@ package struct PatchWrite: Sendable, Hashable {
 
   /// A map or a register.
   package let type: CRDTType
-  package let patch: DocumentPatch
+  package var patch: DocumentPatch
   /// Nil if the author does not know the value.
   var sent: Sent?
   /// The result, without its base, which depends on the entry's revision.
