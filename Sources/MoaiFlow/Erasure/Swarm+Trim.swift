@@ -90,8 +90,8 @@ extension Swarm {
 
   /// Omits the removals of keys that an erased checkpoint no longer has. They would store the keys' names again.
   func withoutErasedNames(_ update: CheckpointUpdate) async throws(JournalError) -> CheckpointUpdate {
-    let previous = machine.checkpointRevision
-    guard previous == machine.core.horizon.revision, machine.core.horizon.movedAt == previous + 1 else { return update }
+    guard machine.savedRevision < machine.erasedAt else { return update }
+    let previous = update.follows ?? machine.checkpointRevision
     var erased = Set(update.removed.filter(\.namesKey))
     var position: CheckpointRecord.Position?
     while !erased.isEmpty {

@@ -71,6 +71,7 @@ extension SwarmMachine {
     if case .journal(.resumed) = entry.command { (supervisedAt, contact.owesResumption) = (instant, false) }
     if core.remembered.isShared { volatileMemory.forget(keysWrittenBy: entry, applied) }
     if case .journal(.trim) = entry.command { forgetTrimmedHistory() }
+    if case .erasure(let erasure) = entry.action, erasure.scope != .expired { erasedAt = revision }
     publish(applied)
     serveCopies(after: entry, applied)
     let item = queue.takeWritten(entry)

@@ -88,6 +88,8 @@ package struct SwarmMachine: Sendable {
   var checkpointRevision: Revision
   /// The newest checkpoint that this process saved or loaded itself.
   var savedRevision: Revision
+  /// The last entry that this process has applied to erase all history.
+  var erasedAt: Revision = 0
   /// Where the journal's stored entries begin. It is at most the horizon that the entries record.
   var floor: Revision
   var bytesSinceCheckpoint = 0
