@@ -48,7 +48,8 @@ async def capacity(options: Options, report: Report) -> None:
         report.row(f"Peak memory, at most {options.memory_mb} MB", f"{peak:,.0f} MB", met=peak <= options.memory_mb)
 
 
-async def start_and_idle_seconds(options: Options, swarms: int) -> tuple[float, float]:
+async def start_and_idle_seconds(options: Options, swarms: int) -> tuple[float, float, float]:
+    """The time until a hub is ready, its CPU time in the first idle period, and that per second of the next."""
     await prepare(options, swarms)
     starts = []
     for _ in range(STARTS):
@@ -56,15 +57,17 @@ async def start_and_idle_seconds(options: Options, swarms: int) -> tuple[float, 
         async with limited_hub(options, swarms):
             starts.append(time.perf_counter() - start)
     async with limited_hub(options, swarms) as hub:
-        before = hub.process.cpu_seconds()
         await asyncio.sleep(options.seconds)
-        return median(starts), (hub.process.cpu_seconds() - before) / options.seconds
+        first = hub.process.cpu_seconds()
+        await asyncio.sleep(options.seconds)
+        return median(starts), first, (hub.process.cpu_seconds() - first) / options.seconds
 
 
 async def idle(options: Options, report: Report) -> None:
     report.table("By number of swarms, at most 3 times", f"{options.few_swarms:,}", f"{options.swarms:,}", "ratio")
     figures = [await start_and_idle_seconds(options, swarms) for swarms in (options.few_swarms, options.swarms)]
-    for name, few, many in zip(("Start-up, until ready", "Idle CPU time per second"), *figures, strict=True):
+    names = "Start-up, until ready", "Start-up CPU time, with the scan of deadlines", "Idle CPU time per second"
+    for name, few, many in zip(names, *figures, strict=True):
         report.row(name, ms(few), ms(many), f"{many / few:.2f}", met=many <= 3 * few)
 
 
