@@ -52,6 +52,7 @@ def change(caller, key, rng):
     return caller.merge(edits=append(text))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 def test_every_earlier_version_is_what_was_read_then(hub, seed):
     rng = random.Random(seed)

@@ -62,8 +62,8 @@ def test_a_full_swarm_finishes_its_work_and_keeps_typing_for_later():
             ann.state.set("large", "y" * 90_000)
             edit = copy.append_text("/text", "typed " * 100)
             refusals = (
-                'hb_request_errors_total{error_type="503",http_request_method="POST",'
-                'http_route="/v1/swarms/{swarm}/copies/{copy_id}/edits"}')
+                'hb_request_errors_total{http_route="/v1/swarms/{swarm}/copies/{copy_id}/edits",'
+                'http_request_method="POST",error_type="503"}')
             eventually(lambda: hub.metric(refusals))
             ann.state.delete("large")
             edit.wait(30)
