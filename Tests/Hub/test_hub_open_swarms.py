@@ -128,7 +128,7 @@ def test_a_large_hub_finds_a_deadline_that_the_command_line_has_set(hub, ann):
         ann.swarm.hub.create_swarm(f"a{number}")
     hub.stop()
     place = ["--swarm", "acme", "--data", hub.data]
-    subprocess.run([os.environ["MOAI_FLOW"], "state", "set", "session", "1", "--as", "ann", *place], check=True)
+    subprocess.run([os.environ["MOAI_FLOW"], "state", "set", "session", "1", "--agent", "ann", *place], check=True)
 
     def entries():
         with contextlib.closing(sqlite3.connect(f"file:{hub.data}/swarms.sqlite?mode=ro", uri=True)) as database:

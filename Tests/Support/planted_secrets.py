@@ -3,7 +3,9 @@
 Each secret names its place, so a failure says which part of the swarm has kept it.
 """
 
+import contextlib
 import json
+import os
 import pathlib
 import re
 import urllib.request
@@ -24,11 +26,11 @@ def secret(place):
 
 def secrets_in_files(folder):
     found = set()
-    for path in pathlib.Path(folder).rglob("*"):
-        try:
-            found |= secrets_in(path.read_bytes())
-        except (FileNotFoundError, IsADirectoryError):
-            continue
+    # Files and folders can vanish during the search.
+    for parent, _, names in os.walk(folder):
+        for name in names:
+            with contextlib.suppress(FileNotFoundError):
+                found |= secrets_in(pathlib.Path(parent, name).read_bytes())
     return found
 
 
