@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from moaiflow import Hub, HubError
+from moaiflow import EditRejected, Hub, HubError
 from real_hub import RealHub, eventually
 
 
@@ -18,13 +18,13 @@ def serving(*options):
         yield hub, client
 
 
-def fill(add, attempts=200):
+def fill(add, refusal=(409, "over_quota"), attempts=200):
     """Calls a function until the hub refuses it. Returns the number of accepted calls, and the reason."""
     for number in range(attempts):
         try:
             add(number)
         except HubError as error:
-            assert (error.status, error.code) == (503, "over_limit")
+            assert (error.status, error.code) == refusal
             return number, str(error)
     pytest.fail("the hub refused nothing")
 
@@ -49,7 +49,7 @@ def test_a_quota_counts_each_kind_of_data_across_a_crash(add):
 
 
 def test_a_full_swarm_finishes_its_work_and_keeps_typing_for_later():
-    with serving("--swarm-quota", "100kB") as (hub, client):
+    with serving("--swarm-quota", "100kB") as (_, client):
         ann = client.swarm().join("ann")
         ann.add_task("work")
         ann.state.set("large", "x" * 90_000)
@@ -61,13 +61,35 @@ def test_a_full_swarm_finishes_its_work_and_keeps_typing_for_later():
             ann.complete(lease.token, "done")
             ann.state.set("large", "y" * 90_000)
             edit = copy.append_text("/text", "typed " * 100)
-            refusals = (
-                'hb_request_errors_total{http_route="/v1/swarms/{swarm}/copies/{copy_id}/edits",'
-                'http_request_method="POST",error_type="503"}')
-            eventually(lambda: hub.metric(refusals))
+            eventually(lambda: "--swarm-quota" in str(copy.status.error))
             ann.state.delete("large")
             edit.wait(30)
         assert ann.state.value("doc") == {"text": "typed " * 100}
+
+
+def test_a_copy_can_undo_a_paste_that_waits_for_room():
+    with serving("--swarm-quota", "200kB") as (_, client):
+        client.swarm().set_policy({"pattern": "doc", "merge": {"/text": "text"}})
+        ann = client.swarm().join("ann")
+        with ann.state.copy("doc", initial={"text": "", "old": "x" * 150_000}) as copy:
+            with pytest.raises(EditRejected, match="quota"):
+                copy.append_text("/text", "never fits" * 30_000)
+                copy.flush()
+            copy.replace_text("/text", 0, 0, "y" * 100_000)
+            eventually(lambda: copy.status.error)
+            copy.replace_text("/text", 0, 100_000, "")
+            copy.append_text("/text", "!").wait(30)
+            assert copy.status.error is None
+            assert copy.value == ann.state.value("doc") == {"text": "!", "old": "x" * 150_000}
+
+
+def test_a_quota_counts_small_keys_and_no_ended_questions():
+    with serving("--swarm-quota", "10kB") as (hub, client):
+        ann = client.swarm().join("ann")
+        for _ in range(15):
+            ann.withdraw_question(ann.ask_person("x" * 900)["id"])
+        assert fill(lambda n: ann.state.set(f"k{n}", n))[0] > 100
+        assert 9_500 < hub.metric('moai_flow_swarm_bytes{swarm="default"}') < 10_400
 
 
 @pytest.mark.slow
@@ -82,7 +104,7 @@ def test_a_limited_hub_refuses_only_when_no_swarm_can_close():
             ann.state.set("text", text)
             return ann
 
-        count, reason = fill(add)
+        count, reason = fill(add, (503, "over_limit"))
         assert count > 5 and "--max-memory" in reason
         for number in range(count):
             client.swarm(f"s{number}").join("ann").unregister()

@@ -6060,7 +6060,7 @@ class CopyStatus:
     pending_edits: int
     # The edits that are not on disk yet. It is 0 without a store.
     unsaved_edits: int
-    # Why the copy has stopped, or why saving fails.
+    # Why the copy has stopped, cannot save, or waits for room in the swarm.
     error: Exception | None
 
 
@@ -8348,6 +8348,8 @@ class _LiveCopy:
         self.error: Exception | None = None
         # Why the latest attempt to connect has failed, until the copy is first opened.
         self.connection_error: Exception | None = None
+        # Why the hub had no room for the last edits.
+        self.shortage: HubError | None = None
         self.has_ended = False
         # Whether the client is done telling the hub that the copy has ended.
         self.is_released = False
@@ -8370,10 +8372,11 @@ class _LiveCopy:
 
     def status(self) -> CopyStatus:
         edits = self.state.edits
+        shortage = self.shortage if edits.pending else None
         if self.store is None:
-            return CopyStatus(self.is_connected, len(edits.pending), 0, self.error)
+            return CopyStatus(self.is_connected, len(edits.pending), 0, self.error or shortage)
         unsaved = edits.newest - self.store.recorder.saved_edit
-        return CopyStatus(self.is_connected, len(edits.pending), unsaved, self.error or self.store.error)
+        return CopyStatus(self.is_connected, len(edits.pending), unsaved, self.error or self.store.error or shortage)
 
     def note_creation(self, cursor: str | None) -> None:
         """`cursor` is that of the write, or None if the key was not created."""
@@ -8403,6 +8406,9 @@ class _LiveCopy:
 
     def receive_error(self, request: _EditRequest, error: HubError | Unreachable, now: float) -> bool:
         """Returns whether the copy can continue without a backoff."""
+        if isinstance(error, HubError) and error.code == "over_limit" and self.shortage is None:
+            self.shortage = error
+            self.notify()
         shown = self.state.edits.value
         effects = self.state.receive_error(request, error, now)
         if effects is not None:
@@ -8807,6 +8813,7 @@ class _CopyRoster:
         if request.edits is not None:
             copy = request.copies[0]
             copy.state.receive_response(request.edits, response)
+            copy.shortage = None
             copy.notify()
             self.schedule(copy)
             edits = request.body["edits"]
@@ -8834,7 +8841,8 @@ class _CopyRoster:
         """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
         if request.edits is not None:
             return self._receive_edits_error(request.copies[0], request.edits, error, now)
-        is_transient = _is_transient(error)
+        # The initial value of a stored copy waits for room, like its edits.
+        is_transient = _is_transient(error) or (isinstance(error, HubError) and error.code == "over_quota")
         if request.suspends and not (is_transient and self.copies):
             self._end_suspensions(request.body["copies"])
             if request.body["suspend_on"] == self.stream:

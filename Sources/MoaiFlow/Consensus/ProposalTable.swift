@@ -16,7 +16,7 @@ struct ProposalTable: Sendable {
   private(set) var order: [ProposalID] = []
   /// Those that were decided, in the order of their last changes.
   private(set) var ended: [ProposalID] = []
-  private var openBytes = 0
+  private(set) var openBytes = 0
   private var endedBytes = 0
   /// Those about something that are not settled, in the order in which they were opened.
   private var bySubject: [ProposalSpecification.Subject: [ProposalID]] = [:]

@@ -15,7 +15,7 @@ struct DataMeter: Sendable {
   var bytes = 0
   /// Nil before the first measurement.
   var revision: Revision?
-  /// The bytes of the entries since then.
+  /// At least what the entries since then have added.
   var added = 0
 }
 
@@ -52,8 +52,10 @@ extension SwarmMachine {
     // The tolerance keeps a nearly full swarm from being measured for each write.
     if meter.added > quota / 32 || meter.bytes + queued + growth > quota { measureData() }
     guard meter.bytes + queued + growth > quota else { return nil }
-    return .overLimit(
-      "the swarm \(name) holds \(meter.bytes) bytes, and this write would exceed its quota of \(quota); \(limits.remedy)"
-    )
+    let problem = "the swarm \(name) holds \(meter.bytes) bytes, and \(growth) more would exceed its quota of \(quota)"
+    if entry.action.copyEdit != nil, growth > quota { return .invalid(field: "", problem) }
+    // Copies and replicas keep their edits, and retry until there is room.
+    let waits = if case .replica = entry.command { true } else { entry.action.copyEdit != nil }
+    return waits ? .overLimit("\(problem); \(limits.remedy)") : .overQuota("\(problem); \(limits.remedy)")
   }
 }

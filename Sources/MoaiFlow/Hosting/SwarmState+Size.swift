@@ -2,7 +2,7 @@ import MoaiCRDT
 
 extension SwarmState {
   /// The bytes that a key counts beside its name and value.
-  private static let keyOverhead = 64
+  static let keyOverhead = 64
   /// A smaller entry that finishes work, such as a vote or a task's result, does not count as growth.
   private static let smallEntryBytes = 4 << 10
 
@@ -10,13 +10,16 @@ extension SwarmState {
   var dataBytes: Int {
     var copy = self
     var records = CheckpointDraft()
-    // Keys know their size, and remembered responses are history.
-    let skipped: Set = [CheckpointTable.keys, CheckpointTable.commands, CheckpointTable.spentCommands]
+    // Keys know their size. Remembered responses and ended proposals and questions are history, which users cannot delete.
+    let skipped: Set = [
+      CheckpointTable.keys, CheckpointTable.commands, CheckpointTable.spentCommands, CheckpointTable.proposals,
+      CheckpointTable.questions,
+    ]
     for table in Self.tables where skipped.isDisjoint(with: table.numbers) {
       table.markAllChanged(&copy)
       _ = table.save(&copy, &records)
     }
-    var total = records.upserted.reduce(0) { $0 + $1.bytes.count }
+    var total = records.upserted.reduce(proposals.openBytes + questions.openBytes) { $0 + $1.bytes.count }
     for slot in state.keys.slots where !state.keys[slot].record.isDeleted {
       total += Self.keyOverhead + state.keys.id(of: slot).name.count + state.keys[slot].record.viewSize
     }
@@ -27,6 +30,8 @@ extension SwarmState {
   func growth(by entry: Entry, bytes: Int) -> Int {
     if entry.author == .journal { return 0 }
     if case .conflict(let conflict) = entry.action { return conflict.kept?.count ?? 0 }
+    // A copy must be able to open, so that it can delete.
+    if case .copies = entry.action { return 0 }
     switch entry.command {
     case .state(.write), .replica(.delta), .task(.write, _):
       return entry.command.facet.writes.reduce(0) { $0 + growth(by: $1) }

@@ -46,7 +46,7 @@ struct QuestionTable: Sendable {
 
   private(set) var records: [QuestionID: Record] = [:]
   private(set) var open: Set<QuestionID> = []
-  private var openBytes = 0
+  private(set) var openBytes = 0
   /// In the order in which they ended.
   private var ended: [QuestionID] = []
   var dirty: Set<QuestionID> = []

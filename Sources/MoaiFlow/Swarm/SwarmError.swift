@@ -35,8 +35,10 @@ public enum SwarmError: Error, Sendable, Hashable {
   case notCurrent
   /// Copies were closed before the swarm had confirmed all their edits.
   case unsentEdits([UnsentEdits])
-  /// The hub is short of memory, or the swarm has reached its quota. Nothing was done. The text gives the remedy.
+  /// The hub is short of memory, or a copy's or replica's edits must wait for room. Nothing was done; try again later.
   case overLimit(String)
+  /// The write would exceed the swarm's quota of bytes. Nothing was done.
+  case overQuota(String)
 }
 
 extension SwarmError: CustomStringConvertible {
@@ -61,7 +63,7 @@ extension SwarmError: CustomStringConvertible {
     case .closed: "the swarm is closed"
     case .notCurrent:
       "the hub cannot confirm that it is current; a majority of the NATS servers must be running; see the hub's log"
-    case .denied(let why), .unreachable(let why), .overLimit(let why): why
+    case .denied(let why), .unreachable(let why), .overLimit(let why), .overQuota(let why): why
     case .quorumNotReached(let report) where report.responders.count >= report.quorum:
       "the sync needs every copy and agent, but misses "
         + report.missing.sorted { $0.key < $1.key }.prefix(5).map { "\($0) (\($1))" }.joined(separator: ", ")

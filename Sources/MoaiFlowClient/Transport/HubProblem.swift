@@ -34,7 +34,7 @@ struct HubProblem: Error, Sendable {
   /// Whether it is decided before the hub looks whether it has done the same already, and so says nothing of earlier attempts.
   var isOfThisAttempt: Bool {
     switch error {
-    case .engine(.full), .memoryFull, .overLimit, .denied: true
+    case .engine(.full), .memoryFull, .overLimit, .overQuota, .denied: true
     default: false
     }
   }
@@ -55,6 +55,7 @@ struct HubProblem: Error, Sendable {
     case "shutting_down": return .closed
     case "outcome_unknown": return error(because: detail) { .outcomeUnknown($0) }
     case "over_limit": return .overLimit(detail)
+    case "over_quota": return .overQuota(detail)
     case "memory_full": return .memoryFull(detail)
     case "not_reached", "future_revision":
       guard let revision = try? fields.integer("revision"), let head = try? fields.integer("head") else { break }

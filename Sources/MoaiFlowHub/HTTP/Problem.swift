@@ -95,6 +95,7 @@ extension Problem {
     case .busy:
       self.init(.serviceUnavailable, "busy", error.description)
       retryAfter = 1
+    case .overQuota: self.init(.conflict, "over_quota", error.description)
     case .overLimit:
       self.init(.serviceUnavailable, "over_limit", error.description)
       retryAfter = 2

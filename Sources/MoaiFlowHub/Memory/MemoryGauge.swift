@@ -18,9 +18,10 @@ final class MemoryGauge: Sendable {
     }
   }
 
+  private var remedy: String { limit.source == .configuration ? "a higher --max-memory" : "more memory" }
+
   var refusal: SwarmError {
-    let remedy = limit.source == .configuration ? "a higher --max-memory" : "more memory"
-    return .overLimit(
+    .overLimit(
       """
       the hub uses \(used / 1_000_000) of its \(limit.bytes / 1_000_000) MB of memory, which leaves no room for this \
       request; try again later, delete data, or restart the hub with \(remedy)
@@ -37,7 +38,12 @@ final class MemoryGauge: Sendable {
   func reserve(_ bytes: Int) throws(SwarmError) {
     guard used + promised.add(bytes, ordering: .relaxed).newValue > limit.workCeiling else { return }
     release(bytes)
-    throw refusal
+    guard bytes > limit.bytes / 2 else { throw refusal }
+    throw .overLimit(
+      """
+      this request needs about \(bytes / 1_000_000) of the hub's \(limit.bytes / 1_000_000) MB of memory; use less \
+      data at once, or restart the hub with \(remedy)
+      """)
   }
 
   func release(_ bytes: Int) { promised.subtract(bytes, ordering: .relaxed) }

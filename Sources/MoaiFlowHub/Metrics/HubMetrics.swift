@@ -53,6 +53,7 @@ extension HubContext {
     ("moai_flow_agents_failed", { $0.failedAgents }),
     ("moai_flow_copies", { $0.copies }),
     ("moai_flow_conflicts_open", { $0.openConflicts }),
+    ("moai_flow_swarm_bytes", { $0.bytes }),
   ]
 
   private static let swarmGauges: [(String, @Sendable (SwarmStatus) -> Int64)] = [

@@ -44,7 +44,7 @@ struct TokenFileOptions: ParsableArguments {
     let file = list.map { TokenFile(path: $0) } ?? TokenFile(folder: folder)
     if isNew, target.namedBy != nil, FileKind(at: folder) == .none {
       try SQLiteStore.makeFolder(folder)
-      Terminal.note("created \(folder); a hub started with the same --data will require this token")
+      Terminal.note("created \(folder); a hub started with the same --data will require a token")
     } else if ServersNote(folder: folder).servers == nil,
       !FileManager.default.fileExists(atPath: isNew ? folder : file.path)
     {

@@ -225,6 +225,7 @@ class _CopyRoster:
         if request.edits is not None:
             copy = request.copies[0]
             copy.state.receive_response(request.edits, response)
+            copy.shortage = None
             copy.notify()
             self.schedule(copy)
             edits = request.body["edits"]
@@ -252,7 +253,8 @@ class _CopyRoster:
         """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
         if request.edits is not None:
             return self._receive_edits_error(request.copies[0], request.edits, error, now)
-        is_transient = _is_transient(error)
+        # The initial value of a stored copy waits for room, like its edits.
+        is_transient = _is_transient(error) or (isinstance(error, HubError) and error.code == "over_quota")
         if request.suspends and not (is_transient and self.copies):
             self._end_suspensions(request.body["copies"])
             if request.body["suspend_on"] == self.stream:

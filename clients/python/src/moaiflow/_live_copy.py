@@ -38,6 +38,8 @@ class _LiveCopy:
         self.error: Exception | None = None
         # Why the latest attempt to connect has failed, until the copy is first opened.
         self.connection_error: Exception | None = None
+        # Why the hub had no room for the last edits.
+        self.shortage: HubError | None = None
         self.has_ended = False
         # Whether the client is done telling the hub that the copy has ended.
         self.is_released = False
@@ -60,10 +62,11 @@ class _LiveCopy:
 
     def status(self) -> CopyStatus:
         edits = self.state.edits
+        shortage = self.shortage if edits.pending else None
         if self.store is None:
-            return CopyStatus(self.is_connected, len(edits.pending), 0, self.error)
+            return CopyStatus(self.is_connected, len(edits.pending), 0, self.error or shortage)
         unsaved = edits.newest - self.store.recorder.saved_edit
-        return CopyStatus(self.is_connected, len(edits.pending), unsaved, self.error or self.store.error)
+        return CopyStatus(self.is_connected, len(edits.pending), unsaved, self.error or self.store.error or shortage)
 
     def note_creation(self, cursor: str | None) -> None:
         """`cursor` is that of the write, or None if the key was not created."""
@@ -93,6 +96,9 @@ class _LiveCopy:
 
     def receive_error(self, request: _EditRequest, error: HubError | Unreachable, now: float) -> bool:
         """Returns whether the copy can continue without a backoff."""
+        if isinstance(error, HubError) and error.code == "over_limit" and self.shortage is None:
+            self.shortage = error
+            self.notify()
         shown = self.state.edits.value
         effects = self.state.receive_error(request, error, now)
         if effects is not None:

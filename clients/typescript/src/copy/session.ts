@@ -56,6 +56,7 @@ export class CopySession {
   private onOpened: (() => void)|undefined;
   private closing: Promise<void>|undefined;
   private leaving: Promise<void>|undefined;
+  private shortage: Error|undefined;
 
   /** A read-only copy has no agent. */
   constructor(protected readonly api: Api, readonly agentId: string|undefined, readonly state: CopyState) {
@@ -78,6 +79,12 @@ export class CopySession {
 
   get refusedEdits(): readonly RefusedEdit[] {
     return NO_REFUSED_EDITS;
+  }
+
+  /** Takes the reason why the hub has no room for the edits, or undefined once it has accepted some. */
+  noteShortage(error: Error|undefined): void {
+    this.shortage = error && (this.shortage ?? error);
+    this.publishStatus();
   }
 
   /** While it is set, the copy sends no edits. */
@@ -373,7 +380,8 @@ export class CopySession {
 
   private readStatus(): CopyStatus {
     const {reason} = this.running.signal;
-    const error = (reason === this.closed ? undefined : reason as Error | undefined) ?? this.saveError;
+    const shortage = this.state.pending.length > 0 ? this.shortage : undefined;
+    const error = (reason === this.closed ? undefined : reason as Error | undefined) ?? this.saveError ?? shortage;
     const unsavedEdits = this.isStored ? this.volatileEdits : 0;
     return {connected: this.isConnected, pendingEdits: this.state.pending.length, unsavedEdits, error};
   }

@@ -977,6 +977,7 @@ export type ErrorCode =
   | "out_of_order"
   | "outcome_unknown"
   | "over_limit"
+  | "over_quota"
   | "question_open"
   | "question_over"
   | "quorum_not_reached"

@@ -18,9 +18,9 @@ export class RealHub {
   }
 
   /** Starts the process. After `kill`, it gets the same port again. */
-  async launch() {
+  async launch(...more) {
     const port = this.url ? new URL(this.url).port : "0";
-    const options = ["serve", "--data", this.data, "--port", port, "--log-level", "error"];
+    const options = ["serve", "--data", this.data, "--port", port, "--log-level", "error", ...more];
     this.process = spawn(process.env.MOAI_FLOW, options, {stdio: ["ignore", "pipe", "inherit"]});
     this.exited = once(this.process, "exit");
     const failed = this.exited.then(([status]) => [`the hub exited with status ${status}`]);

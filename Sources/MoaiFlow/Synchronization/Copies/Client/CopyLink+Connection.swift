@@ -247,7 +247,7 @@ extension CopyLink {
       let copy = member.openID
       if member.storage != nil { try await save(id) }
       let receipt = try await host.run(.edit(copy, edits, by: member.agent, via: member.via))
-      member.cell.withState { $0.take(receipt) }
+      member.cell.change { $0.take(receipt) }
     } catch {
       switch member.cell.change({ $0.fail(with: error) }) {
       case .resend: break

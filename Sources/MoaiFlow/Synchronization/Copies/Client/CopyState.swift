@@ -47,6 +47,8 @@ package struct CopyState: Sendable {
   /// The edits up to this one go one at a time, because a request with them was unreadable.
   private var singleUpTo: UInt64 = 0
   private var omitsBase = false
+  /// Why the hub had no room for the last request.
+  private var shortage: SwarmError?
   private var lastRequestTime: Int64?
 
   private var flushes: [Flush] = []
@@ -72,7 +74,7 @@ package struct CopyState: Sendable {
     CopyStatus(
       isConnected: isOpen, pendingEdits: value.pending.count,
       unsavedEdits: stored.map { min(value.pending.count, Int(value.lastNumber - $0.lastSaved)) } ?? 0,
-      error: stored?.failure)
+      error: stored?.failure ?? (value.pending.isEmpty ? nil : shortage))
   }
 
   /// Sets the monotonic time of the following edits and updates, in milliseconds.
@@ -243,6 +245,7 @@ package struct CopyState: Sendable {
     if let last = answered.edits.last {
       awaited = min(receipt.accepted, last.number)
       omitsBase = false
+      shortage = nil
     }
     for index in flushes.indices where flushes[index].stage == .asked {
       flushes[index].stage = .waitingFor(receipt.cursor.revision)
@@ -273,6 +276,9 @@ package struct CopyState: Sendable {
       let refusal = Refusal.copy(.invalidEdit(key, problem))
       noteOutcomes(rejecting: [edit], for: refusal)
       return .rejected(edit, refusal)
+    case .overLimit:
+      shortage = error
+      return .retryLater
     default: return error.isTransient ? .retryLater : .stop
     }
   }

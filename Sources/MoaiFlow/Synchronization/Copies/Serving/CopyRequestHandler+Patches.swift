@@ -1,53 +1,13 @@
 import MoaiCRDT
 
-/// Consecutive edits of a document that become one entry (`docs/internals/CopyProtocol.md`, "Runs").
-private struct EditRun {
-  /// The bytes of text from which a run takes no further edit, which bounds the cost of combining them.
-  private static let sizeLimit = 64 << 10
-  /// For how many milliseconds after an edit its author may type without having seen another agent's text.
-  static let rivalWindow: Int64 = 2_000
-
-  let firstEdit: CopyEdit.Patch
-  private(set) var numbers: ClosedRange<UInt64>
-  private(set) var steps: [DocumentChange]
-
-  /// Takes the longest run from the start of some edits. Nil if they start with no patch.
-  ///
-  /// Outside a typed text, only appends combine. Watchers and the history would miss a value that a later edit replaces.
-  init?(_ edits: ArraySlice<CopyEdit>, rules: MergeRules) {
-    guard let first = edits.first, case .patch(let patch) = first.content else { return nil }
-    firstEdit = patch
-    numbers = first.number...first.number
-    steps = patch.steps
-    guard steps.count == 1, !patch.overwrites else { return }
-    let isTyped = rules.adding(patch.rules).isTyped(steps[0].path)
-    for edit in edits.dropFirst() {
-      guard case .patch(let next) = edit.content, next.from.isEmpty, next.steps.count == 1, !next.overwrites,
-        next.followsRejected == patch.followsRejected, next.hasNumericStrings == patch.hasNumericStrings,
-        next.rules == patch.rules, steps[0].new?.text?.count ?? 0 < EditRun.sizeLimit,
-        isTyped || steps[0].isExtended(by: next.steps[0]), let combined = steps[0].followed(by: next.steps[0])
-      else { break }
-      steps = [combined]
-      numbers = first.number...edit.number
-    }
-  }
-
-  /// Nil unless it is one text step.
-  var typing: TypedRun? {
-    guard steps.count == 1, let splice = steps[0].splice else { return nil }
-    let isLost = firstEdit.followsRejected && splice.new.count > 0
-    var start: TypedRun.Start = !steps[0].continuesRun ? .new : isLost ? .continuedAfterConflict : .continued
-    if steps[0].isContested, !firstEdit.followsRejected { start = .contested }
-    return TypedRun(path: steps[0].path, splice: splice, start: start)
-  }
-}
-
 extension CopyRequestHandler {
   private enum Progress {
     case applied(DocumentJob.CopyRun, at: Revision)
     case stopped
     /// The run was refused, and none of its edits has an outcome.
     case split
+    /// The swarm has no room for the run, and none of its edits has an outcome.
+    case full(SwarmError)
   }
 
   /// Merges patches, one run after the other.
@@ -87,6 +47,14 @@ extension CopyRequestHandler {
       base?.missed.insert(contentsOf: run.firstEdit.from.reversed().map(\.inverse), at: 0)
       switch isDecided ? nil : try await merge(run, from: seen, at: base, to: written) {
       case .stopped?: return
+      case .full(let error)?:
+        guard let longer = run.shrunk(by: rest.dropFirst(run.numbers.count)),
+          let smaller = try? applier.apply(longer.steps, to: seen)
+        else { throw error }
+        switch try await merge(longer, from: seen, at: base, to: smaller) {
+        case .applied, .stopped: return
+        case .split, .full: throw error
+        }
       case .split?:
         longest = run.numbers.count / 2
         continue
@@ -147,6 +115,7 @@ extension CopyRequestHandler {
       if outcome.revision == 0 { throw .refused(refusal) }
       return stamp.isDecided(by: outcome.result) || outcome.result.skipsCopyEdit ? .stopped : .split
     } catch {
+      if case .overLimit = error { return .full(error) }
       if stamp.count > 1, error.rejectsEdit { return .split }
       try await reject(stamp.number, because: error)
       return .stopped
@@ -210,20 +179,11 @@ extension DocumentPatch {
   }
 }
 
-extension CopyEdit {
-  fileprivate var steps: [DocumentChange] { if case .patch(let patch) = content { patch.steps } else { [] } }
-}
-
 extension DocumentChange {
   fileprivate var inverse: DocumentChange {
     var step = DocumentChange(path: path, index: index, line: line, old: new, new: old)
     step.offset = offset
     return step
-  }
-
-  /// Whether both steps only insert, and a text's second insertion directly follows the first.
-  fileprivate func isExtended(by next: DocumentChange) -> Bool {
-    onlyInserts && next.onlyInserts && next.splice?.offset == splice.map { $0.offset + $0.new.count }
   }
 }
 

@@ -1,6 +1,6 @@
 import {after, onAbort, Scope} from "../../abort.js";
 import type {Api} from "../../api.js";
-import {HubError, mayRecover, NotTheHubError} from "../../errors.js";
+import {hasCode, HubError, mayRecover, NotTheHubError} from "../../errors.js";
 import type {Problem} from "../../generated/responses.js";
 import type {Routes} from "../../generated/routes.js";
 import {Backoff} from "../../transport/backoff.js";
@@ -143,6 +143,8 @@ export class RequestLoop {
       for (const session of batch) this.openings.set(session, sent);
       await sent;
     } catch (error) {
+      // The initial value of a stored copy waits for room, like its edits.
+      if (hasCode(error, "over_quota")) throw new Fault(error as Error);
       if (isTransient(error) || this.running.signal.aborted) throw error;
       for (const session of batch) this.suspects.add(session);
       if (batch.length === 1) batch[0]?.stop(error);
@@ -212,7 +214,9 @@ export class RequestLoop {
       const {accepted} = await this.post(session, request);
       if (accepted < n) throw new Fault(new Error("the hub has decided none of the edits"));
       outbox.noteAccepted(accepted);
+      session.noteShortage(undefined);
     } catch (error) {
+      if (error instanceof Fault && hasCode(error.error, "over_limit")) session.noteShortage(error.error);
       this.recover(session, request, error);
     }
   }

@@ -1,0 +1,79 @@
+import MoaiCRDT
+
+/// Consecutive edits of a document that become one entry (`docs/internals/CopyProtocol.md`, "Runs").
+struct EditRun {
+  /// The bytes of text from which a run takes no further edit, which bounds the cost of combining them.
+  private static let sizeLimit = 64 << 10
+  /// For how many milliseconds after an edit its author may type without having seen another agent's text.
+  static let rivalWindow: Int64 = 2_000
+
+  let firstEdit: CopyEdit.Patch
+  private(set) var numbers: ClosedRange<UInt64>
+  private(set) var steps: [DocumentChange]
+
+  /// Takes the longest run from the start of some edits. Nil if they start with no patch.
+  ///
+  /// Outside a typed text, only appends combine. Watchers and the history would miss a value that a later edit replaces.
+  init?(_ edits: ArraySlice<CopyEdit>, rules: MergeRules) {
+    guard let first = edits.first, case .patch(let patch) = first.content else { return nil }
+    firstEdit = patch
+    numbers = first.number...first.number
+    steps = patch.steps
+    guard steps.count == 1 else { return }
+    let isTyped = rules.adding(patch.rules).isTyped(steps[0].path)
+    for edit in edits.dropFirst() {
+      guard case .patch(let next) = edit.content, patch.canJoin(next), next.steps.count == 1,
+        steps[0].new?.text?.count ?? 0 < EditRun.sizeLimit,
+        isTyped || steps[0].isExtended(by: next.steps[0]), let combined = steps[0].followed(by: next.steps[0])
+      else { break }
+      steps = [combined]
+      numbers = first.number...edit.number
+    }
+  }
+
+  /// This run with the following edits, up to the one that leaves the smallest value. Nil if none makes it smaller.
+  ///
+  /// In a full swarm, an edit that makes room would otherwise wait behind the edit that needs the room.
+  func shrunk(by later: ArraySlice<CopyEdit>) -> EditRun? {
+    var growth = 0
+    var best = (growth: 0, count: 0)
+    for (index, edit) in later.enumerated() {
+      guard case .patch(let next) = edit.content, firstEdit.canJoin(next) else { break }
+      for step in next.steps { growth += (step.new?.encodedSize ?? 0) - (step.old?.encodedSize ?? 0) }
+      if growth < best.growth { best = (growth: growth, count: index + 1) }
+    }
+    guard let last = later.prefix(best.count).last else { return nil }
+    var run = self
+    run.steps += later.prefix(best.count).flatMap(\.steps)
+    run.numbers = numbers.lowerBound...last.number
+    return run
+  }
+
+  /// Nil unless it is one text step.
+  var typing: TypedRun? {
+    guard steps.count == 1, let splice = steps[0].splice else { return nil }
+    let isLost = firstEdit.followsRejected && splice.new.count > 0
+    var start: TypedRun.Start = !steps[0].continuesRun ? .new : isLost ? .continuedAfterConflict : .continued
+    if steps[0].isContested, !firstEdit.followsRejected { start = .contested }
+    return TypedRun(path: steps[0].path, splice: splice, start: start)
+  }
+}
+
+extension CopyEdit {
+  var steps: [DocumentChange] { if case .patch(let patch) = content { patch.steps } else { [] } }
+}
+
+extension CopyEdit.Patch {
+  /// Whether the next edit starts where this one ends, and merges in the same way.
+  fileprivate func canJoin(_ next: Self) -> Bool {
+    next.from.isEmpty && !overwrites && !next.overwrites && next.followsRejected == followsRejected
+      && next.hasNumericStrings == hasNumericStrings && next.rules == rules
+  }
+}
+
+extension DocumentChange {
+  /// Whether both steps only insert, and a text's second insertion directly follows the first.
+  fileprivate func isExtended(by next: DocumentChange) -> Bool {
+    onlyInserts && next.onlyInserts && next.splice?.offset == splice.map { $0.offset + $0.new.count }
+  }
+}
