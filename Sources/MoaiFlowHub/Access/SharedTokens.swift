@@ -18,7 +18,9 @@ public actor SharedTokens {
   private var seen: (version: UInt64, stamp: FileStamp)?
 
   public init(_ file: TokenFile, _ notes: any SharedNotes) {
-    self.init(file, notes, logger: nil)
+    self.file = file
+    self.notes = notes
+    logger = nil
   }
 
   init(_ file: TokenFile, _ notes: any SharedNotes, logger: Logger?) {
