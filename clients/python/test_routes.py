@@ -113,6 +113,7 @@ METHODS = {
     "get topology": Swarm.topology,
 }
 REASONS = {
+    "Operators use the command line for this.": ["post trim"],
     "The dashboard's files and login.": [
         "get /", "get /page/*", "get /v1/session", "post /v1/session", "delete /v1/session"],
     "The dashboard's view of the runner's files.": ["get runs", "get runs/*", "get run-report"],
