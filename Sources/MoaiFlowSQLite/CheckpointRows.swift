@@ -42,6 +42,7 @@ enum CheckpointRows {
       try RecordRows.apply(
         RecordRun.changes(update)[...], at: update.revision, of: swarm, below: kept.revisions.dropLast().last, in: db)
     }
+    try RunRows.remove(after: runs.last, of: swarm, in: db)
     let header = CheckpointHeader(revision: update.revision, header: update.header)
     try replace(Head(header: header, runs: runs), of: swarm, in: db)
     // Of a key that is removed nothing may be left (rule §4.11), nor of any overwritten value where all history was let go of.

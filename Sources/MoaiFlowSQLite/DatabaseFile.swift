@@ -101,11 +101,6 @@ struct DatabaseFile {
           try SwarmRows.discardDrafts(path: path, in: db)
           return .commit
         }
-        // On a full disk that waits for another time.
-        try? db.inTransaction(.immediate) {
-          try RunRows.removeUnnamed(path: path, in: db)
-          return .commit
-        }
         try checkSize(db)
       }
       return pool

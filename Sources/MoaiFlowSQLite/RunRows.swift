@@ -156,9 +156,7 @@ enum RunRows {
     return db.changesCount > 0
   }
 
-  /// Removes what is left of checkpoints that were never saved, and may hold what has to be gone (rule §4.11).
-  ///
-  /// Only for who has the file alone: pieces that are being written have no head yet either.
+  /// Removes the pieces of unfinished checkpoints from a backup, which has no other writer.
   static func removeUnnamed(path: String, in db: Database) throws {
     let swarms = try String.fetchAll(
       db,
@@ -173,11 +171,14 @@ enum RunRows {
         (try? CheckpointRows.kept(of: swarm, path: path, in: db)) != nil,
         let last = try? CheckpointRows.runs(of: swarm, path: path, in: db).last
       else { continue }
-      try db.execute(
-        sql: "DELETE FROM run WHERE place BETWEEN ? AND ?",
-        arguments: [
-          Place.of(swarm: swarm.id, revision: last + 1), Place.of(swarm: swarm.id, revision: Place.largestRevision),
-        ])
+      try remove(after: last, of: swarm, in: db)
+    }
+  }
+
+  /// Removes the pieces of an interrupted checkpoint. Erasure always needs a later checkpoint, so each save calls this.
+  static func remove(after last: Int64, of swarm: SwarmRow, in db: Database) throws {
+    try RawStatement(db, "DELETE FROM run WHERE place BETWEEN ? AND ?").run {
+      try bind(Numbers(first: last + 1, last: Place.largestRevision), of: swarm, to: $0)
     }
   }
 

@@ -3,17 +3,30 @@ package import MoaiFlow
 
 /// The rows of the table `hint`, which a hub creates on first use. Programs that do not know it ignore it.
 enum HintRows {
-  static func hint(of swarm: SwarmRow, in db: Database) throws -> StoredHint? {
-    var hint: SwarmHint?
-    try RawStatement(db, "SELECT bytes FROM hint WHERE swarm = ?").query {
-      try $0.bind(swarm.id, at: 1)
-    } row: { row in
-      hint = SwarmHint(decoding: row.bytes(0), of: swarm.name)
-      return false
+  /// Uses one statement and checks no row of the journal, because a scan reads the hint of every swarm.
+  static func hints(of swarms: [SwarmName], in db: Database) throws -> [SwarmName: StoredHint] {
+    guard try db.tableExists("hint") else { return [:] }
+    let statement = try RawStatement(
+      db,
+      """
+      SELECT bytes, epoch, horizon, (SELECT max(place) FROM entry WHERE place BETWEEN id << 40 AND (id << 40 | ?))
+      FROM swarm JOIN hint ON hint.swarm = id WHERE name = ?
+      """)
+    var hints: [SwarmName: StoredHint] = [:]
+    for name in swarms {
+      // Without a hint the hub opens the swarm, which reports any damage.
+      try? statement.query {
+        try $0.bind(Place.largestRevision, at: 1)
+        try $0.bind(name.description, at: 2)
+      } row: { row in
+        guard let hint = SwarmHint(decoding: row.bytes(0), of: name) else { return false }
+        let epoch = Epoch(UInt64(bitPattern: row.int64(1)))
+        let head = max(row.int64(2), Place.revision(of: row.int64(3)))
+        hints[name] = StoredHint(hint, isCurrent: hint.status.epoch == epoch && hint.status.revision == head)
+        return false
+      }
     }
-    guard let hint else { return nil }
-    let head = Cursor(epoch: swarm.epoch, revision: try EntryRows.tail(of: swarm, in: db).head)
-    return StoredHint(hint, isCurrent: hint.status.cursor == head)
+    return hints
   }
 
   static func save(_ hints: [SwarmHint], in db: Database) throws {
@@ -37,13 +50,7 @@ extension SQLiteStore: SwarmDirectory {
   }
 
   package func hints(of swarms: [SwarmName]) async throws(JournalError) -> [SwarmName: StoredHint] {
-    try await file.read { [path = file.path] db in
-      var hints: [SwarmName: StoredHint] = [:]
-      guard try db.tableExists("hint") else { return hints }
-      // Opening a swarm reports its damage.
-      for name in swarms { hints[name] = try? HintRows.hint(of: SwarmRows.find(name, path: path, in: db), in: db) }
-      return hints
-    }
+    try await file.read { try HintRows.hints(of: swarms, in: $0) }
   }
 
   package func save(_ hints: [SwarmHint]) async throws(JournalError) {

@@ -183,7 +183,7 @@ struct RunTests {
     }
   }
 
-  @Test("§4.11 pieces of a checkpoint that a crash has cut short are in no backup, and gone when the file is opened")
+  @Test("§4.11 the pieces of an interrupted checkpoint are in no backup, and the next checkpoint removes them")
   func unsavedPieces() async throws {
     try await withFolder { folder in
       var store = try await SQLiteStore(folder: folder + "/data")
@@ -202,11 +202,13 @@ struct RunTests {
       try await store.close()
       store = try await SQLiteStore(folder: folder + "/data")
       let copy = try await SQLiteStore(readingFrom: folder + "/copy")
-      for store in [store, copy] {
-        #expect(try await pieces(in: store) == saved)
-        try await model.expect(try await store.open(.default))
-        try await store.close()
-      }
+      #expect(try await pieces(in: copy) == saved)
+      for store in [store, copy] { try await model.expect(try await store.open(.default)) }
+      let reopened = try await #require(store.open(.default) as? SQLiteJournal)
+      try await reopened.save(CheckpointUpdate(revision: 2, header: [], upserted: [], removed: []))
+      try await reopened.settleRuns()
+      #expect(try await pieces(in: store) == 0)
+      for store in [store, copy] { try await store.close() }
     }
   }
 
