@@ -8,12 +8,12 @@ final class NATSBlobs: BlobStore {
   private static let records = "MOAI"
   private static let runs = "MOAI_K"
   /// Milliseconds for which an answer is waited.
-  private static let patience = 2_000
+  static let patience = 2_000
   /// Bytes that are left for headers, which count, too.
   private static let headerRoom = 1_024
   /// An election takes up to ten seconds.
-  private static let election = Duration.seconds(15)
-  private static let quorumHint = "a majority of the servers must be running and able to reach each other"
+  static let election = Duration.seconds(15)
+  static let quorumHint = "a majority of the servers must be running and able to reach each other"
 
   private let connection: NATSConnection
   /// Servers that keep a new stream.
@@ -444,71 +444,5 @@ final class NATSBlobs: BlobStore {
 
   private func api(_ subject: String, _ body: StateValue) async throws(BlobError) -> StateValue {
     try await Self.api(connection, subject, body)
-  }
-
-  static func api(_ connection: NATSConnection, _ subject: String, _ body: StateValue) async throws(BlobError)
-    -> StateValue
-  {
-    let begun = ContinuousClock.now
-    var reason: String?
-    while ContinuousClock.now - begun < election {
-      var isServed = false
-      let answers = await connection.request(
-        "$JS.API.\(subject)", Array(JSONWriter.text(body).utf8), milliseconds: patience)
-      if let answer = answers?.first, answer.status != "503" {
-        guard let json = try? JSONParser().parse(answer.bytes) else {
-          throw .refused("a NATS server sent a response that is not JSON")
-        }
-        // That it says something does not show that the others hear of it: one that is cut off tells what it knows.
-        guard let error = json["error"] else { return json }
-        let text = error["description"]?.stringValue ?? "error \(error["code"]?.intValue ?? 0)"
-        switch error["err_code"]?.intValue {
-        // No message, no stream.
-        case 10037, 10059: throw .absent
-        // No leader, or the server begins.
-        case 10008, 10009, 10063:
-          reason = "\(text); \(Self.quorumHint)"
-        // Too few servers for all replicas: it may not have heard of the others yet.
-        case 10005 where ContinuousClock.now - begun < .seconds(5):
-          (reason, isServed) = (text, true)
-        case 10077, 10047, 10023: throw .full(text)
-        default: throw .refused(text)
-        }
-      } else if answers?.first?.status == "503" {
-        reason = "JetStream is not enabled for this account, or has no leader; \(Self.quorumHint)"
-      }
-      if !isServed { connection.note(isServed: false) }
-      guard !Task.isCancelled, !connection.isClosed else { break }
-      await pause(milliseconds: 50)
-    }
-    throw .unreachable(reason ?? connection.silence)
-  }
-
-  /// Makes a stream. One that is there is taken as it is: somebody may have given it more replicas, a limit or a description.
-  ///
-  /// - Returns: how many servers keep it.
-  @discardableResult
-  private static func create(_ connection: NATSConnection, _ name: String, _ config: StateObject)
-    async throws(BlobError) -> Int
-  {
-    let whole = config.setting("name", to: .string(UTF8String(name))).setting("max_msgs", to: -1).setting(
-      "max_bytes", to: -1)
-    let made: StateValue
-    do throws(BlobError) { made = try await api(connection, "STREAM.CREATE.\(name)", .object(whole)) } catch {
-      guard case .refused = error, let found = try? await api(connection, "STREAM.INFO.\(name)", [:]) else {
-        throw error
-      }
-      guard found["config"]?["subjects"] == config["subjects"] else {
-        throw .refused("the stream \(name) already exists with different subjects")
-      }
-      let forgets = ["max_age", "max_bytes", "max_msgs"].filter { found["config"]?[$0]?.intValue ?? 0 > 0 }
-      // A full one refuses what is new, unless it drops what is old.
-      if let limit = forgets.first(where: { $0 == "max_age" || found["config"]?["discard"] == "old" }) {
-        throw .refused(
-          "the stream \(name) has '\(limit)' set, which would make NATS delete swarm data; remove that limit")
-      }
-      made = found
-    }
-    return Int(made["config"]?["num_replicas"]?.intValue ?? 1)
   }
 }
