@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-/// What a hub needs to know about a swarm without opening it (`docs/internals/OpenSwarms.md`).
+/// The summary that lets a hub report and wake a closed swarm (`docs/internals/OpenSwarms.md`).
 ///
 /// A hint is derived from the journal. If it is missing, damaged or outdated, the hub opens the swarm.
 package struct SwarmHint: Sendable, Equatable {

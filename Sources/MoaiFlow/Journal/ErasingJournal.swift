@@ -1,4 +1,4 @@
-/// A journal whose engine keeps the bytes of trimmed history until it is told to erase them.
+/// A journal whose engine keeps the bytes of trimmed history until its swarm erases them.
 package protocol ErasingJournal: Journal {
   /// Whether an earlier process ended before it had erased them, and the engine will not catch up by itself.
   var hasUnerasedBytes: Bool { get }

@@ -1,6 +1,6 @@
 import MoaiFlow
 
-/// What a hub remembers of the swarms that it has not opened: their next wake times, and on a small hub their hints.
+/// The next wake times of the closed swarms, and on a small hub their hints.
 struct ClosedSwarms {
   /// Up to this number, a hub reports closed swarms in its metrics, and checks each swarm when it starts.
   static let reportLimit = 1_000

@@ -39,7 +39,7 @@ struct MergeQueue<Ticket: Sendable>: Sendable {
     return startJobs()
   }
 
-  /// No job passes one that does not fit yet, which could otherwise wait forever.
+  /// No job passes a job that does not fit yet, which could otherwise wait forever.
   private mutating func startJobs() -> [(ticket: Ticket, thread: Int)] {
     var started: [(ticket: Ticket, thread: Int)] = []
     while let job = ready.first, let thread = running.firstIndex(where: { $0 == nil }) {
