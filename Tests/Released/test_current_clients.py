@@ -134,8 +134,11 @@ def check_report(report, done, expected):
     text = re.sub(r"[^\t\n -\ud7ff]", "?", report.read_text(encoding="utf-8", errors="replace"))
     cases = list(ElementTree.fromstring(text).iter("testcase"))
     assert any(case.find("skipped") is None for case in cases), output
-    failed = {case.get("name") for case in cases if case.find("failure") is not None or case.find("error") is not None}
-    assert failed == expected, output
+    failed = {case.get("name"): part.text for case in cases for part in case if part.tag in ("failure", "error")}
+    # The whole output would bury a new failure among the expected ones.
+    if unexpected := [f"{name}:\n{text}" for name, text in failed.items() if name not in expected]:
+        pytest.fail("\n\n".join(unexpected))
+    assert failed.keys() == expected
     assert done.returncode == (1 if expected else 0), output
     reasons = {skip.get("message", "") for case in cases for skip in case.iter("skipped")}
     # The current versions of the thorough tests run in Tests/Frameworks.
