@@ -83,6 +83,22 @@ def test_a_copy_can_undo_a_paste_that_waits_for_room():
             assert copy.value == ann.state.value("doc") == {"text": "!", "old": "x" * 150_000}
 
 
+def test_removing_another_field_makes_room_for_waiting_text():
+    with serving("--swarm-quota", "200kB") as (_, client):
+        ann = client.swarm().join("ann")
+        bob = client.swarm().join("bob")
+        with ann.state.copy("doc", initial={"text": "", "old": "x" * 150_000, "status": "open"}) as copy:
+            copy.append_text("/text", "y" * 100_000)
+            eventually(lambda: copy.status.error)
+            with bob.state.copy("doc") as other, other.edit() as draft:
+                draft.value["status"] = "done"
+            eventually(lambda: copy.value["status"] == "done")
+            with copy.edit() as draft:
+                del draft.value["old"]
+            copy.append_text("/text", "!").wait(30)
+            assert copy.value == ann.state.value("doc") == {"text": "y" * 100_000 + "!", "status": "done"}
+
+
 def test_a_quota_counts_small_keys_and_no_ended_questions():
     with serving("--swarm-quota", "10kB") as (hub, client):
         ann = client.swarm().join("ann")

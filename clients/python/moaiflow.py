@@ -5342,7 +5342,7 @@ class _Undelivered:
 
 # _release.py: The client's version, which Tools/version writes.
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 
 # Some proxies and firewalls reject a request that has no User-Agent.
 _IDENTITY_HEADERS = {"User-Agent": f"moaiflow-python/{__version__}"}
@@ -7229,10 +7229,18 @@ _MAX_REQUEST_BYTES = 1 << 20
 _TEXT_EDIT_BYTES = 100
 
 
-def _next_edits(log: _EditLog, last: int, now: float, *, has_base: bool) -> list[dict[str, JSON]]:
+def _next_edits(log: _EditLog, last: int, now: float, *, has_base: bool, needs_room: bool) -> list[dict[str, JSON]]:
     """The oldest pending edit, and those up to the number `last` that fit into its request."""
-    candidates = itertools.islice(_edits_of_one_form(log, now, has_base), min(last - log.decided, _MAX_REQUEST_EDITS))
-    edits = [next(candidates)]
+    count = min(last - log.decided, _MAX_REQUEST_EDITS)
+    edits = _within_size(itertools.islice(_edits_of_one_form(log, now, has_base), count))
+    if needs_room and log.pending[0].patch:
+        # The hub needs to see the edits after the typing, which may make room.
+        return max(edits, _within_size(itertools.islice(_patch_edits(log, has_base), count)), key=len)
+    return edits
+
+
+def _within_size(candidates: Iterator[dict[str, JSON]]) -> list[dict[str, JSON]]:
+    edits = list(itertools.islice(candidates, 1))
     size = 0
     for fields in candidates:
         size = (size or _request_size(edits[0])) + _request_size(fields)
@@ -7255,17 +7263,21 @@ def _edits_of_one_form(log: _EditLog, now: float, has_base: bool) -> Iterator[di
                 fields["rules"] = edit.rules
             yield fields
     else:
-        changed = _PathSet()
-        for edit in log.pending:
-            lead = log.first_lead(has_base=has_base) if edit is first else edit.lead
-            changed.add(_step_paths(lead))
-            # After a `from`, the hub would compare texts. In the next request, the edit keeps its exact offsets.
-            if has_base and log.policy.is_typing(edit.preview) and changed.overlaps(_step_paths(edit.patch)):
-                return
-            # A list step shifts the paths of the later edits.
-            if changed:
-                changed.add(_step_paths([step for step in edit.patch if "index" in step]))
-            yield _patch_fields(log, edit, lead)
+        yield from _patch_edits(log, has_base)
+
+
+def _patch_edits(log: _EditLog, has_base: bool) -> Iterator[dict[str, JSON]]:
+    changed = _PathSet()
+    for edit in log.pending:
+        lead = log.first_lead(has_base=has_base) if edit is log.pending[0] else edit.lead
+        changed.add(_step_paths(lead))
+        # After a `from`, the hub would compare texts. In the next request, the edit keeps its exact offsets.
+        if has_base and log.policy.is_typing(edit.preview) and changed.overlaps(_step_paths(edit.patch)):
+            return
+        # A list step shifts the paths of the later edits.
+        if changed:
+            changed.add(_step_paths([step for step in edit.patch if "index" in step]))
+        yield _patch_fields(log, edit, lead)
 
 
 def _step_paths(steps: list[_Step]) -> Iterator[tuple[str, ...]]:
@@ -7563,7 +7575,7 @@ class _CopyState:
         """Lets the edits up to this number go without a pause."""
         self._awaited = max(self._awaited, number)
 
-    def next_request(self, now: float) -> _EditRequest | None:
+    def next_request(self, now: float, *, needs_room: bool = False) -> _EditRequest | None:
         """The caller reports the outcome of each request before it asks for the next."""
         if not self.has_request or now < self.pause_end:
             return None
@@ -7573,7 +7585,8 @@ class _CopyState:
             return _EditRequest({"edits": []}, self._openings, flushes)
         oldest = self.edits.decided + 1
         last = oldest if oldest <= self._alone_until else self._last_sendable
-        body: dict[str, JSON] = {"edits": _next_edits(self.edits, last, now, has_base=not self._has_stale_base)}
+        edits = _next_edits(self.edits, last, now, has_base=not self._has_stale_base, needs_room=needs_room)
+        body: dict[str, JSON] = {"edits": edits}
         if self.edits.pending[0].patch and not self._has_stale_base:
             body["base"] = self.edits.cursor
         self._sent = max(self._sent, body["edits"][-1]["n"])
@@ -8770,7 +8783,7 @@ class _CopyRoster:
             self._paused.pop(copy, None)
             if now < copy.state.pause_end:
                 self._paused[copy] = copy.state.pause_end
-            elif edits := copy.state.next_request(now):
+            elif edits := copy.state.next_request(now, needs_room=copy.shortage is not None):
                 body = {"agent_id": copy.agent} | edits.body
                 return _CopyRequest(f"/copies/{copy.id}/edits", body, "accepted", [copy], edits)
         return None

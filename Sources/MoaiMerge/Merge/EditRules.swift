@@ -55,6 +55,16 @@ package struct EditRules: Sendable, Hashable {
 
   package var isEmpty: Bool { entries.isEmpty }
 
+  /// The rules of both edits. Nil if they disagree about a path.
+  package func union(_ other: EditRules) -> EditRules? {
+    guard other != self else { return self }
+    var rules: [DocumentPath: EditRule] = [:]
+    for entry in entries + other.entries {
+      if let earlier = rules.updateValue(entry.rule, forKey: entry.path), earlier != entry.rule { return nil }
+    }
+    return EditRules(rules)
+  }
+
   package func rule(at path: [UTF8String]) -> EditRule? {
     entries.first { $0.path.segments.count == path.count && MergeRules.matches($0.path, startOf: path) }?.rule
   }

@@ -3,7 +3,7 @@ import Testing
 @testable import MoaiFlow
 
 @Suite struct CopyQuotaTests {
-  @Test func aCopyShowsThatItWaitsForRoomAndCanMakeThatRoom() async throws {
+  @Test(arguments: [false, true]) func aCopyShowsThatItWaitsForRoomAndCanMakeThatRoom(isTyping: Bool) async throws {
     var options = SwarmOptions()
     options.growthLimits = GrowthLimits()
     options.growthLimits?.quota = 10_000
@@ -12,8 +12,13 @@ import Testing
     let text = StateValue(String(repeating: "x", count: 6_000))
     let copy = try await state.copy(of: "doc")
     try await copy.edit { $0["old"] = text }
+    try await copy.edit { $0["added"] = "" }
     try await copy.flush()
-    try await copy.edit { $0["added"] = text }
+    if isTyping {
+      _ = try await copy.append(String(repeating: "x", count: 6_000), to: "/added")
+    } else {
+      try await copy.edit { $0["added"] = text }
+    }
     let waiting = await copy.statuses().first { $0.error != nil || $0.pendingEdits == 0 }
     #expect(waiting?.error?.description.contains("quota") == true)
     try await copy.edit { $0["old"] = "" }

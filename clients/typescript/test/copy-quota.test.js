@@ -21,4 +21,12 @@ test("a copy shows that its edit waits for room, and can make that room", async 
   await copy.flush();
   assert.equal(copy.status.error, undefined);
   assert.deepEqual(await state.get("doc"), {added: text});
+
+  copy.edit(draft => void (draft.value.typed = ""));
+  await copy.flush();
+  copy.appendText("/typed", text);
+  await eventually(() => copy.status.error?.code === "over_limit");
+  copy.edit(draft => void delete draft.value.added);
+  await copy.flush();
+  assert.deepEqual(await state.get("doc"), {typed: text});
 });

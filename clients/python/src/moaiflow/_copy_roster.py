@@ -182,7 +182,7 @@ class _CopyRoster:
             self._paused.pop(copy, None)
             if now < copy.state.pause_end:
                 self._paused[copy] = copy.state.pause_end
-            elif edits := copy.state.next_request(now):
+            elif edits := copy.state.next_request(now, needs_room=copy.shortage is not None):
                 body = {"agent_id": copy.agent} | edits.body
                 return _CopyRequest(f"/copies/{copy.id}/edits", body, "accepted", [copy], edits)
         return None

@@ -216,7 +216,7 @@ class _CopyState:
         """Lets the edits up to this number go without a pause."""
         self._awaited = max(self._awaited, number)
 
-    def next_request(self, now: float) -> _EditRequest | None:
+    def next_request(self, now: float, *, needs_room: bool = False) -> _EditRequest | None:
         """The caller reports the outcome of each request before it asks for the next."""
         if not self.has_request or now < self.pause_end:
             return None
@@ -226,7 +226,8 @@ class _CopyState:
             return _EditRequest({"edits": []}, self._openings, flushes)
         oldest = self.edits.decided + 1
         last = oldest if oldest <= self._alone_until else self._last_sendable
-        body: dict[str, JSON] = {"edits": _next_edits(self.edits, last, now, has_base=not self._has_stale_base)}
+        edits = _next_edits(self.edits, last, now, has_base=not self._has_stale_base, needs_room=needs_room)
+        body: dict[str, JSON] = {"edits": edits}
         if self.edits.pending[0].patch and not self._has_stale_base:
             body["base"] = self.edits.cursor
         self._sent = max(self._sent, body["edits"][-1]["n"])

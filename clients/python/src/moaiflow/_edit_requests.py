@@ -18,10 +18,18 @@ _MAX_REQUEST_BYTES = 1 << 20
 _TEXT_EDIT_BYTES = 100
 
 
-def _next_edits(log: _EditLog, last: int, now: float, *, has_base: bool) -> list[dict[str, JSON]]:
+def _next_edits(log: _EditLog, last: int, now: float, *, has_base: bool, needs_room: bool) -> list[dict[str, JSON]]:
     """The oldest pending edit, and those up to the number `last` that fit into its request."""
-    candidates = itertools.islice(_edits_of_one_form(log, now, has_base), min(last - log.decided, _MAX_REQUEST_EDITS))
-    edits = [next(candidates)]
+    count = min(last - log.decided, _MAX_REQUEST_EDITS)
+    edits = _within_size(itertools.islice(_edits_of_one_form(log, now, has_base), count))
+    if needs_room and log.pending[0].patch:
+        # The hub needs to see the edits after the typing, which may make room.
+        return max(edits, _within_size(itertools.islice(_patch_edits(log, has_base), count)), key=len)
+    return edits
+
+
+def _within_size(candidates: Iterator[dict[str, JSON]]) -> list[dict[str, JSON]]:
+    edits = list(itertools.islice(candidates, 1))
     size = 0
     for fields in candidates:
         size = (size or _request_size(edits[0])) + _request_size(fields)
@@ -44,17 +52,21 @@ def _edits_of_one_form(log: _EditLog, now: float, has_base: bool) -> Iterator[di
                 fields["rules"] = edit.rules
             yield fields
     else:
-        changed = _PathSet()
-        for edit in log.pending:
-            lead = log.first_lead(has_base=has_base) if edit is first else edit.lead
-            changed.add(_step_paths(lead))
-            # After a `from`, the hub would compare texts. In the next request, the edit keeps its exact offsets.
-            if has_base and log.policy.is_typing(edit.preview) and changed.overlaps(_step_paths(edit.patch)):
-                return
-            # A list step shifts the paths of the later edits.
-            if changed:
-                changed.add(_step_paths([step for step in edit.patch if "index" in step]))
-            yield _patch_fields(log, edit, lead)
+        yield from _patch_edits(log, has_base)
+
+
+def _patch_edits(log: _EditLog, has_base: bool) -> Iterator[dict[str, JSON]]:
+    changed = _PathSet()
+    for edit in log.pending:
+        lead = log.first_lead(has_base=has_base) if edit is log.pending[0] else edit.lead
+        changed.add(_step_paths(lead))
+        # After a `from`, the hub would compare texts. In the next request, the edit keeps its exact offsets.
+        if has_base and log.policy.is_typing(edit.preview) and changed.overlaps(_step_paths(edit.patch)):
+            return
+        # A list step shifts the paths of the later edits.
+        if changed:
+            changed.add(_step_paths([step for step in edit.patch if "index" in step]))
+        yield _patch_fields(log, edit, lead)
 
 
 def _step_paths(steps: list[_Step]) -> Iterator[tuple[str, ...]]:

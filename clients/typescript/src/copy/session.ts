@@ -84,6 +84,7 @@ export class CopySession {
   /** Takes the reason why the hub has no room for the edits, or undefined once it has accepted some. */
   noteShortage(error: Error|undefined): void {
     this.shortage = error && (this.shortage ?? error);
+    this.outbox.needsRoom = error !== undefined;
     this.publishStatus();
   }
 

@@ -232,7 +232,8 @@ package struct CopyState: Sendable {
       request = CopyEdits()
     } else if let first = value.pending.first {
       let count = first.number <= singleUpTo ? 1 : min(CopyEdits.limit, Int(lastEditOfOpenID + 1 - first.number))
-      let edits = value.edits(atMost: count, bytes: Self.requestBytes, fromAbsent: omitsBase, at: time)
+      let edits = value.edits(
+        atMost: count, bytes: Self.requestBytes, fromAbsent: omitsBase, needsRoom: shortage != nil, at: time)
       request = CopyEdits(base: omitsBase || value.type != nil ? nil : cursor, edits: edits)
       sent = max(sent, edits.last?.number ?? 0)
       lastRequestTime = time

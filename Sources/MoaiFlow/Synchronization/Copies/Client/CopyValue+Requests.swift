@@ -3,12 +3,25 @@ import MoaiCRDT
 extension CopyValue {
   /// The oldest pending edits, as a request has them.
   ///
-  /// - Parameter fromAbsent: whether the first patch starts at an absent value instead of the confirmed one.
-  func edits(atMost count: Int, bytes limit: Int, fromAbsent: Bool, at time: Int64) -> [CopyEdit] {
+  /// - Parameters:
+  ///   - fromAbsent: whether the first patch starts at an absent value instead of the confirmed one.
+  ///   - needsRoom: whether the swarm is full. The hub then needs to see the edits after the typing, which may make room.
+  func edits(atMost count: Int, bytes limit: Int, fromAbsent: Bool, needsRoom: Bool = false, at time: Int64)
+    -> [CopyEdit]
+  {
+    let isTyping = !fromAbsent && pending.first.flatMap(typedPreview) != nil
+    let usual = edits(atMost: count, bytes: limit, fromAbsent: fromAbsent, sendsPreviews: isTyping, at: time)
+    guard isTyping, needsRoom else { return usual }
+    let patches = edits(atMost: count, bytes: limit, fromAbsent: fromAbsent, sendsPreviews: false, at: time)
+    return patches.count > usual.count ? patches : usual
+  }
+
+  private func edits(atMost count: Int, bytes limit: Int, fromAbsent: Bool, sendsPreviews: Bool, at time: Int64)
+    -> [CopyEdit]
+  {
     var edits: [CopyEdit] = []
     var bytes = 0
     var value = fromAbsent ? .none : confirmed
-    let sendsPreviews = !fromAbsent && pending.first.flatMap(typedPreview) != nil
     var crossed = HeldPaths()
     for edit in pending.prefix(count) {
       let rules = policy.acceptsEditRules ? edit.rules : EditRules()

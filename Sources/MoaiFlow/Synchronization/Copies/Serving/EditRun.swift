@@ -7,7 +7,7 @@ struct EditRun {
   /// For how many milliseconds after an edit its author may type without having seen another agent's text.
   static let rivalWindow: Int64 = 2_000
 
-  let firstEdit: CopyEdit.Patch
+  private(set) var firstEdit: CopyEdit.Patch
   private(set) var numbers: ClosedRange<UInt64>
   private(set) var steps: [DocumentChange]
 
@@ -31,19 +31,29 @@ struct EditRun {
     }
   }
 
-  /// This run with the following edits, up to the one that leaves the smallest value. Nil if none makes it smaller.
+  /// This run with as many later edits as leave the smallest value. Nil if no later edit makes it smaller.
   ///
   /// In a full swarm, an edit that makes room would otherwise wait behind the edit that needs the room.
   func shrunk(by later: ArraySlice<CopyEdit>) -> EditRun? {
     var growth = 0
-    var best = (growth: 0, count: 0)
+    var joined = firstEdit
+    var foreign = HeldPaths()
+    var best = (growth: 0, count: 0, edit: firstEdit)
     for (index, edit) in later.enumerated() {
-      guard case .patch(let next) = edit.content, firstEdit.canJoin(next) else { break }
+      guard case .patch(let next) = edit.content, joined.conflictsLike(next),
+        let rules = joined.rules.union(next.rules)
+      else { break }
+      // The joined run omits each later `from`, so no step may depend on it.
+      foreign.insert(next.from.map(\.path))
+      guard !foreign.overlaps(next.steps.map { rules.enclosingPart(of: $0.path) }) else { break }
+      joined.rules = rules
+      if next.hasNumericStrings { joined.hasNumericStrings = true }
       for step in next.steps { growth += (step.new?.encodedSize ?? 0) - (step.old?.encodedSize ?? 0) }
-      if growth < best.growth { best = (growth: growth, count: index + 1) }
+      if growth < best.growth { best = (growth: growth, count: index + 1, edit: joined) }
     }
     guard let last = later.prefix(best.count).last else { return nil }
     var run = self
+    run.firstEdit = best.edit
     run.steps += later.prefix(best.count).flatMap(\.steps)
     run.numbers = numbers.lowerBound...last.number
     return run
@@ -66,8 +76,11 @@ extension CopyEdit {
 extension CopyEdit.Patch {
   /// Whether the next edit starts where this one ends, and merges in the same way.
   fileprivate func canJoin(_ next: Self) -> Bool {
-    next.from.isEmpty && !overwrites && !next.overwrites && next.followsRejected == followsRejected
-      && next.hasNumericStrings == hasNumericStrings && next.rules == rules
+    next.from.isEmpty && conflictsLike(next) && next.hasNumericStrings == hasNumericStrings && next.rules == rules
+  }
+
+  fileprivate func conflictsLike(_ next: Self) -> Bool {
+    !overwrites && !next.overwrites && next.followsRejected == followsRejected
   }
 }
 

@@ -26,6 +26,8 @@ export class Outbox {
   sent = 0;
   /** The last edit of the ID under which the copy is open. Only a stored copy has several IDs. */
   last = Infinity;
+  /** Whether the swarm was too full for the last request. */
+  needsRoom = false;
   /** The next request waits until this edit is decided. */
   private accepted = 0;
   /** The edits up to this number are sent one at a time. */
@@ -63,16 +65,16 @@ export class Outbox {
     if (!oldest) return {edits: []};
     const hasBase = oldest.form === "patch" && !this.omitsBase;
     const limit = oldest.n <= this.aloneUpTo ? 1 : MAX_BATCH_EDITS;
-    const edits: EditRequest["edits"] = [];
-    let bytes = 0;
-    this.requestedAt = now;
-    for (const message of oldest.form === "patch" ? this.patchEdits(hasBase) : this.operationEdits(now)) {
-      bytes += utf8Length(stringify(message));
-      if (edits.length > 0 && bytes > MAX_BATCH_BYTES) break;
-      edits.push(message);
-      this.sent = Math.max(this.sent, message.n);
-      if (edits.length === limit || message.n >= this.last) break;
+    const isTyping = hasBase && this.typedPreviewOf(oldest) !== undefined;
+    const usual = oldest.form === "patch" ? this.patchEdits(hasBase, isTyping) : this.operationEdits(now);
+    let edits = this.batch(usual, limit);
+    if (isTyping && this.needsRoom) {
+      // The hub needs to see the edits after the typing, which may make room.
+      const patches = this.batch(this.patchEdits(hasBase, false), limit);
+      if (patches.length > edits.length) edits = patches;
     }
+    this.requestedAt = now;
+    this.sent = Math.max(this.sent, edits.at(-1)?.n ?? 0);
     return {base: hasBase ? state.cursor : undefined, edits};
   }
 
@@ -95,10 +97,21 @@ export class Outbox {
     return "resend";
   }
 
-  private * patchEdits(hasBase: boolean): Generator<PatchEdit, void> {
+  private batch(messages: Iterable<PatchEdit|OperationsEdit>, limit: number): EditRequest["edits"] {
+    const edits: EditRequest["edits"] = [];
+    let bytes = 0;
+    for (const message of messages) {
+      bytes += utf8Length(stringify(message));
+      if (edits.length > 0 && bytes > MAX_BATCH_BYTES) break;
+      edits.push(message);
+      if (edits.length === limit || message.n >= this.last) break;
+    }
+    return edits;
+  }
+
+  private * patchEdits(hasBase: boolean, isTyping: boolean): Generator<PatchEdit, void> {
     const {state} = this;
     const [oldest] = state.pending;
-    const isTyping = hasBase && this.typedPreviewOf(oldest) !== undefined;
     const changedPaths = new Set<string>();
     const isChanged = (text: string) => [...changedPaths].some(path => path === text || isBelow(text, path));
     for (const edit of state.pending) {
