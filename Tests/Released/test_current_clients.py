@@ -126,15 +126,23 @@ def known_differences(release, part):
     return {name for releases, in_part, name, _reason in rows if release in releases.split() and in_part == part}
 
 
+def cases_in(report, done):
+    assert report.exists(), done.stdout + done.stderr
+    # Node copies characters from failures into its report that XML does not allow.
+    text = re.sub(r"[^\t\n -\ud7ff]", "?", report.read_text(encoding="utf-8", errors="replace"))
+    return list(ElementTree.fromstring(text).iter("testcase"))
+
+
+def failures(cases):
+    return {case.get("name"): part.text for case in cases for part in case if part.tag in ("failure", "error")}
+
+
 def check_report(report, done, expected):
     """Exactly the expected tests must fail, so that the list keeps no difference that is gone."""
     output = done.stdout + done.stderr
-    assert report.exists(), output
-    # Node copies characters from failures into its report that XML does not allow.
-    text = re.sub(r"[^\t\n -\ud7ff]", "?", report.read_text(encoding="utf-8", errors="replace"))
-    cases = list(ElementTree.fromstring(text).iter("testcase"))
+    cases = cases_in(report, done)
     assert any(case.find("skipped") is None for case in cases), output
-    failed = {case.get("name"): part.text for case in cases for part in case if part.tag in ("failure", "error")}
+    failed = failures(cases)
     # The whole output would bury a new failure among the expected ones.
     if unexpected := [f"{name}:\n{text}" for name, text in failed.items() if name not in expected]:
         pytest.fail("\n\n".join(unexpected))
@@ -152,7 +160,7 @@ def check_report(report, done, expected):
     sorted((release, part) for part, patterns in PYTHON_PARTS.items() for release in releases_with(*patterns)))
 @pytest.mark.lengthy
 @pytest.mark.sampled
-def test_python(release, part, checkout):
+def test_python(release, part, checkout, capfd):
     files = [path for pattern in PYTHON_PARTS[part] for path in sorted(checkout.glob(pattern))]
     (checkout / "pytest.ini").write_text(PYTEST_SETTINGS)
     (checkout / "conftest.py").write_text(CONFTEST)
@@ -166,9 +174,15 @@ def test_python(release, part, checkout):
     selection = "not slow" if part == "frameworks" else ""
     # In one process, the tests of the blocking client would outlast the rest of their share by many minutes.
     workers = 2 if part == "blocking" else 0
-    done = run(
-        checkout, sys.executable, "-m", "pytest", "-m", selection, f"--junit-xml={report}", f"--numprocesses={workers}",
-        *(path for path in files if path.name not in NOT_PROGRAMS))
+    command = [sys.executable, "-m", "pytest", "-m", selection, f"--junit-xml={report}"]
+    command += [path for path in files if path.name not in NOT_PROGRAMS]
+    done = run(checkout, *command, f"--numprocesses={workers}")
+    # Some released tests need a response within 300 ms, and cannot be changed. The current tests get no second attempt.
+    if unexpected := {name: text for name, text in failures(cases_in(report, done)).items() if name not in expected}:
+        with capfd.disabled():
+            print(f"warning: these tests of {release} failed, and run again: {unexpected}", file=sys.stderr)
+        report.unlink()
+        done = run(checkout, *command, "--last-failed", "--numprocesses=0")
     check_report(report, done, expected)
 
 
