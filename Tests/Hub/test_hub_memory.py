@@ -1,8 +1,10 @@
 """A hub's memory limit, and the quota of its swarms."""
 
 import contextlib
+import http.client
 import os
 import re
+import select
 import subprocess
 import sys
 from pathlib import Path
@@ -97,6 +99,24 @@ def test_removing_another_field_makes_room_for_waiting_text():
                 del draft.value["old"]
             copy.append_text("/text", "!").wait(30)
             assert copy.value == ann.state.value("doc") == {"text": "y" * 100_000 + "!", "status": "done"}
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="SKIPPED: --max-memory needs Linux")
+def test_a_refused_upload_is_read_to_its_end_before_the_connection_closes():
+    with serving("--max-memory", "256MB") as (hub, _), contextlib.ExitStack() as stack:
+        uploads = [http.client.HTTPConnection("127.0.0.1", hub.port, timeout=60) for _ in range(3)]
+        size = 20_000_000
+        headers = {"Connection": "close", "Content-Type": "application/json", "Content-Length": str(size)}
+        for upload in uploads:
+            stack.callback(upload.close)
+            upload.request("PUT", "/v1/swarms/default/state/large", b"x" * (size - 1), headers)
+        assert not select.select([upload.sock for upload in uploads], [], [], 0)[0]
+        for upload in uploads:
+            upload.send(b"x")
+        assert any(b"too many large requests" in upload.getresponse().read() for upload in uploads)
+        other = stack.enter_context(contextlib.closing(http.client.HTTPConnection("127.0.0.1", hub.port, timeout=60)))
+        other.request("PUT", "/no-such-path", b"x" * size, headers)
+        assert other.getresponse().status == 404
 
 
 def test_a_quota_counts_small_keys_and_no_ended_questions():

@@ -28,12 +28,15 @@ struct HubRouter: HTTPResponder {
     var response: Response = try await RequestMetrics(meters: hub.meters).handle(request, context: context) {
       request, context in
       try await RequestLog(logger: hub.logger).handle(request, context: context) { request, context in
-        do { return try await route(request, context) } catch is CancellationError {
+        var parts = request.body.makeAsyncIterator()
+        do { return try await route(request, &parts, context) } catch is CancellationError {
           throw CancellationError()
         } catch let error as any HTTPResponseError {
           return Problem(error.status, "refused", "the request was not understood").response
         } catch {
-          return hub.problem(for: error, at: request.uri.path).response
+          let problem = hub.problem(for: error, at: request.uri.path)
+          if !problem.closesConnection, request.headers[.connection]?.lowercased() == "close" { await drain(&parts) }
+          return problem.response
         }
       }
     }
@@ -41,7 +44,17 @@ struct HubRouter: HTTPResponder {
     return response
   }
 
-  private func route(_ request: Request, _ context: HubRequestContext) async throws -> Response {
+  /// Discards the rest of a refused request's body.
+  ///
+  /// Nothing is read after the response to `Connection: close`, and most clients hang if they cannot finish sending.
+  private func drain(_ parts: inout RequestBody.AsyncIterator) async {
+    var count = 0
+    while count <= hub.configuration.discardedBytes, let part = try? await parts.next() { count += part.readableBytes }
+  }
+
+  private func route(_ request: Request, _ parts: inout RequestBody.AsyncIterator, _ context: HubRequestContext)
+    async throws -> Response
+  {
     let head = RequestHead(
       method: request.method, path: request.uri.path, query: request.uri.query, headers: request.headers,
       authority: request.head.authority, channel: context.channel)
@@ -68,25 +81,25 @@ struct HubRouter: HTTPResponder {
     if let length = head.headers[.contentLength].flatMap({ Int($0) }),
       length > max(limit, isMCP ? MCPMessage.longestBody : 0)
     {
-      let isHuge = length > hub.configuration.discardedBytes
-      // Nothing is read after the response to `Connection: close`, and most clients fail if they cannot finish sending.
-      if isHuge || head.headers[.connection]?.lowercased() != "close" { throw self.tooLong(limit, closing: isHuge) }
+      throw self.tooLong(limit, closing: length > hub.configuration.discardedBytes)
     }
     var share = BodyBudget.Share(of: hub.bodies)
     defer { share.release() }
     let (body, tooLong) =
       isMCP
-      ? try await MCPMessage.collect(request.body, hub.configuration, &share)
-      : (try await collect(request.body, limit: limit, &share), nil)
+      ? try await MCPMessage.collect(&parts, hub.configuration, &share)
+      : (try await collect(&parts, limit: limit, &share), nil)
     let response = try await hub.serve(head, of: caller, by: route, parameters, body, tooLong: tooLong).response
     return head.method == .head ? response.withoutContent : response
   }
 
   /// Reads the whole body. An oversized body is drained up to a limit, so that the client receives the error response.
-  private func collect(_ body: RequestBody, limit: Int, _ share: inout BodyBudget.Share) async throws -> ByteBuffer {
+  private func collect(_ parts: inout RequestBody.AsyncIterator, limit: Int, _ share: inout BodyBudget.Share)
+    async throws -> ByteBuffer
+  {
     var collected = ByteBuffer()
     var count = 0
-    for try await part in body {
+    while let part = try await parts.next() {
       count += part.readableBytes
       if count <= limit {
         try share.grow(to: count)

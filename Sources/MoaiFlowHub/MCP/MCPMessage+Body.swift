@@ -7,14 +7,14 @@ extension MCPMessage {
   /// Bytes of a body that are read at most, so that its sender gets an answer. Raising it lets one request take longer, not more memory.
   static let longestBody = 64 << 20
 
-  /// The body of a request; of one that is too long there is only what it says of itself.
+  /// Reads the body of a request. If it is too long, only its ID and method are kept.
   static func collect(
-    _ body: RequestBody, _ configuration: HubConfiguration, _ share: inout BodyBudget.Share
+    _ parts: inout RequestBody.AsyncIterator, _ configuration: HubConfiguration, _ share: inout BodyBudget.Share
   ) async throws -> (body: ByteBuffer, tooLong: MCPMessage?) {
     var collected = ByteBuffer()
     var scanner = MessageScanner()
     var isTooLong = false
-    for try await part in body {
+    while let part = try await parts.next() {
       if !isTooLong, collected.readableBytes + part.readableBytes <= configuration.bodyBytes {
         try share.grow(to: collected.readableBytes + part.readableBytes)
         if collected.readableBytes == 0 { collected = part } else { collected.writeImmutableBuffer(part) }
