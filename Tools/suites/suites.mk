@@ -104,8 +104,9 @@ swift-process: build test-tools
 swift-real-time: build test-tools
 	Tools/swift-tests --filter $(REAL_TIME)
 
+# The real-time tests have no seeds, and would time out beside the searches.
 swift-thorough: build test-tools
-	MOAI_FLOW_THOROUGH=1 Tools/swift-tests
+	MOAI_FLOW_THOROUGH=1 Tools/swift-tests --skip $(REAL_TIME)
 
 $(SWIFT_SUITES): swift-%: build test-tools
 	MOAI_FLOW_THOROUGH=1 Tools/swift-tests $(call targets,--filter,$(swift.$*))
