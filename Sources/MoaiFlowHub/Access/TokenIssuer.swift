@@ -14,7 +14,7 @@ public struct TokenIssuer: Sendable, Hashable {
   /// The bytes before an Ed25519 key in a SubjectPublicKeyInfo (RFC 8410, section 4).
   private static let keyPrefix: [UInt8] = [0x30, 0x2A, 0x30, 0x05, 0x06, 0x03, 0x2B, 0x65, 0x70, 0x03, 0x21, 0x00]
 
-  /// - Parameter publicKeyPEM: an Ed25519 key, as `openssl pkey -pubout` writes it.
+  /// Creates an issuer from an Ed25519 public key, as `openssl pkey -pubout` writes it.
   public init(publicKeyPEM: String, audience: String) throws(WireError) {
     guard !publicKeyPEM.contains("PRIVATE KEY") else {
       throw WireError(
