@@ -54,6 +54,18 @@ import Testing
     #expect(try await doc.value == stale)
   }
 
+  @Test("§4.15 settling an edit does not repeat another agent's reverted change")
+  func settledEdit() async throws {
+    let doc = try await bench()
+    let revision = try await write(.merge, to: doc)
+    try await doc.ben.edit(
+      "doc", [.set("/docs", to: "open", old: "written"), .set("/status", to: "stuck", old: "busy")])
+    let edit = DocumentEdit.set("", to: ["log": ["start"], "docs": "written", "status": "done"])
+    let refused = try await refusedMerge { try await doc.ann.edit("doc", [edit], base: .revision(revision)) }
+    _ = try await doc.ann.settle(try #require(refused.id), .prefer(.stored))
+    #expect(try await doc.value == ["log": ["start", "from ben"], "docs": "open", "status": "stuck"])
+  }
+
   @Test("§4.15 an unchanged write's revision cannot revert another task of the same agent", arguments: Loss.allCases)
   func concurrentTasks(loss: Loss) async throws {
     var doc = try await DocumentBench(Self.first)

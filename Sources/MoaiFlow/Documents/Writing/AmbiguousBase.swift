@@ -39,6 +39,21 @@ struct AmbiguousBase: Sendable {
     }
   }
 
+  /// The certain value, with the unseen changes that the edits' own values contain.
+  ///
+  /// A merge from the certain value would make those changes again, even if another agent has reverted them since.
+  func base(for edits: [DocumentEdit]) -> StateValue? {
+    let sets = edits.filter { if case .set(_, _, nil) = $0 { true } else { false } }
+    guard let written = try? DocumentWrite(.edits(sets)).applied(to: certain, field: "") else { return certain }
+    func rebasing(from base: StateValue?, preferring side: MergeConflict.Side) -> StateValue? {
+      var merger = Merger(sameChange: .accept) { _ in side }
+      merger.format = format
+      return merger.merge(base, certain, written)
+    }
+    let withOnlyOwnChanges = rebasing(from: value, preferring: .written)
+    return rebasing(from: withOnlyOwnChanges, preferring: .stored)
+  }
+
   private func isThirdValue(_ conflict: MergeConflict) -> Bool {
     guard let written = conflict.written else { return false }
     guard conflict.base?.isNull == true else {

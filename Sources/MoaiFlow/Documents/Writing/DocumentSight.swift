@@ -66,7 +66,11 @@ extension DocumentWrite {
     if let certain = sight.certain {
       let written = try applied(to: sight.value, field: field)
       if let base = sight.value, let kept = merger.keeping(base, beyond: certain, in: written, stored: stored) {
-        if case .value = content { content = .value(kept) } else { sight.value = certain }
+        switch content {
+        case .value: content = .value(kept)
+        case .edits(let edits):
+          sight.value = AmbiguousBase(value: base, certain: certain, format: merger.format).base(for: edits)
+        }
       }
     }
     if sight.isRecreated, sight.value != stored {
