@@ -75,7 +75,9 @@ extension RunJudge {
     guard step.entry.id == id, step.entry.author == command.request.author else {
       return violation("§10.1", "command \(id.low) was acknowledged at \(outcome.revision), where another one stands")
     }
-    if step.outcome.result != outcome.result {
+    if step.outcome.result != outcome.result,
+      !outcome.isRepeat || chronicle.redacted[outcome.revision] != outcome.result
+    {
       violation("§10.1", "command \(id.low) was told \(outcome.result), the journal says \(step.outcome.result)")
     }
   }

@@ -123,6 +123,8 @@ struct Chronicle {
   var replay: SwarmState
   /// Entry by entry, from revision 1 on.
   var entries: [(entry: Entry, verdict: PlainVerdict, outcome: Outcome)] = []
+  /// The stored responses whose quotes an erasure has removed, by revision (rule §6.7).
+  var redacted: [Revision: Outcome.Result] = [:]
   /// What held after each entry, from the empty journal on.
   var moments: [(time: Int64, retention: HistoryRetention, horizon: Revision)] = [(0, HistoryRetention(), 0)]
   /// The model when all was quiet, before the swarm was closed: closing may add an entry that moves the horizon, and lets
@@ -155,6 +157,17 @@ struct Chronicle {
     quiet = model
     replay = SwarmState(epoch: era.epoch, limits: limits)
     replay.pastEpochs = era.pastEpochs
+  }
+
+  fileprivate mutating func noteRedactedResponses() {
+    for (entry, verdict, first) in entries.prefix(Int(model.horizon)) {
+      guard let stored = replay.outcome(of: entry.id, by: entry.author, requestHash: entry.requestHash) else {
+        continue
+      }
+      if stored.revision == first.revision, PlainVerdict.repeated(verdict).agrees(with: stored) {
+        redacted[stored.revision] = stored.result
+      }
+    }
   }
 
   /// Revisions of the entries that took effect, by command.
@@ -234,6 +247,7 @@ extension RunJudge {
       }
     }
     chronicle.entries.append((entry, verdict, applied.outcome))
+    if case .erasure = entry.action { chronicle.noteRedactedResponses() }
     let broken = chronicle.ledger.take(
       entry, applied.outcome, time: chronicle.model.time, outage: chronicle.model.outage, members: before.members)
     for (rule, text) in broken { violation(rule, "entry \(revision): \(text)") }

@@ -76,7 +76,7 @@ struct CopyJudge {
         for agreement in agreements[stored.revision] ?? [] { judge(agreement, replay) }
         // A restored floor has the chain hash of its old epoch.
         for saved in era.checkpoints where saved.header.revision == stored.revision && era.floor == nil {
-          judge(saved, replay.state)
+          try judge(saved, replay.state, before: era.entries.dropFirst(Int(stored.revision)).first)
         }
       }
       if era.epoch == eras.last?.epoch { judgeEnd(replay) }
@@ -167,10 +167,20 @@ struct CopyJudge {
     }
   }
 
-  private mutating func judge(_ saved: SimulatedDisk.SavedCheckpoint, _ state: SwarmState) {
+  private mutating func judge(_ saved: SimulatedDisk.SavedCheckpoint, _ state: SwarmState, before next: JournalEntry?)
+    throws
+  {
     statistics.checkpoints += 1
     func copies(_ records: [CheckpointRecord]) -> Set<CheckpointRecord> { Set(records.filter(\.position.isOfCopy)) }
     guard copies(saved.records) != copies(state.wholeCheckpoint().upserted) else { return }
+    // An erasure also rewrites the checkpoint that it directly follows.
+    if let next, case .erasure(let erasure) = try Entry(decoding: next.payload).action,
+      erasure.horizon == state.revision
+    {
+      var erased = state
+      erased.erase(erasure)
+      if copies(saved.records) == copies(erased.wholeCheckpoint().upserted) { return }
+    }
     violation("the copies in the checkpoint at \(state.revision) are not the replay's", rule: "checkpoint")
   }
 
