@@ -46,6 +46,7 @@ class ClusterAccess(unittest.TestCase):
         swarm = hub.client.swarm()
         self.addCleanup(swarm.hub.close)
         swarm.join("ann").state.increment("n")
+        eventually(lambda: hub.metric("moai_flow_ready"))
         with urllib.request.urlopen(f"http://127.0.0.1:{hub.port}/readyz") as answer:
             return json.load(answer)["durability"]
 

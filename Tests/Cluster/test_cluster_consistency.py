@@ -68,6 +68,8 @@ class Cluster(unittest.TestCase):
     def hub(self, engine):
         hub = RealHub("--engine", engine)
         self.addCleanup(hub.close)
+        # A hub that is still starting also responds with 503, which a test would mistake for a cut-off.
+        eventually(lambda: get(hub, "/readyz")[0] == 200)
         return hub
 
     def client(self, *hubs, **options):
