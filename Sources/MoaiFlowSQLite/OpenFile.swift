@@ -1,3 +1,4 @@
+import Dispatch
 import GRDB
 import MoaiFlow
 import Synchronization
@@ -12,7 +13,8 @@ final class OpenFile: Sendable {
   let path: String
   private let access: Access
   let isClosing = Atomic(false)
-  private let isClosed = Atomic(false)
+  /// The reads in progress, or nil once the file is closed. GRDB does not allow a read to start while its pool closes.
+  private let reads = Mutex<DispatchGroup?>(DispatchGroup())
   /// By swarm: what puts its checkpoints in order while nobody waits for it.
   private let settling = Mutex<[Int64: Task<Void, Never>]>([:])
   /// Of those who put a swarm's checkpoints in order: two at once could write older records over newer ones.
@@ -32,6 +34,7 @@ final class OpenFile: Sendable {
     }
   }
   private var commitQueue: CommitQueue? { if case .writing(_, let queue, _) = access { queue } else { nil } }
+  private var isClosed: Bool { reads.withLock { $0 == nil } }
   var isReadOnly: Bool { commitQueue == nil }
 
   static func writing(folder: String, sources: SQLiteStore.Sources) throws(JournalError) -> OpenFile {
@@ -52,7 +55,7 @@ final class OpenFile: Sendable {
 
   /// - Throws: `.readOnly` if the file was opened for reading.
   func writer() throws(JournalError) -> CommitQueue {
-    if isClosed.load(ordering: .acquiring) { throw .closed }
+    if isClosed { throw .closed }
     guard let commitQueue else { throw .readOnly(path) }
     return commitQueue
   }
@@ -68,7 +71,7 @@ final class OpenFile: Sendable {
   func readConfirming<Value: Sendable>(
     _ body: @escaping @Sendable (_ db: Database, _ confirm: () throws -> Void) throws -> Value
   ) async throws(JournalError) -> Value {
-    if isClosed.load(ordering: .acquiring) { throw .closed }
+    if isClosed { throw .closed }
     switch access {
     case .writing(let pool, let queue, _):
       if queue.isUnflushed { _ = try await queue.settle() }
@@ -87,12 +90,20 @@ final class OpenFile: Sendable {
   private func read<Value: Sendable>(
     by reader: any DatabaseReader, _ body: @escaping @Sendable (Database) throws -> Value
   ) async -> Result<Value, JournalError> {
-    await withCheckedContinuation { (continuation: CheckedContinuation<Result<Value, JournalError>, Never>) in
+    let group = reads.withLock { group in
+      group?.enter()
+      return group
+    }
+    guard let group else { return .failure(.closed) }
+    return await withCheckedContinuation { (continuation: CheckedContinuation<Result<Value, JournalError>, Never>) in
       reader.asyncRead { db in
+        defer { group.leave() }
+        // Queued reads must not delay the closing.
+        if self.isClosed { return continuation.resume(returning: .failure(.closed)) }
         let outcome = Result { try body(try db.get()) }
         continuation.resume(
           returning: outcome.mapError { error in
-            self.isClosed.load(ordering: .acquiring) ? .closed : JournalError(error, path: self.path)
+            self.isClosed ? .closed : JournalError(error, path: self.path)
           })
       }
     }
@@ -118,7 +129,7 @@ final class OpenFile: Sendable {
   }
 
   func knownHead(of swarm: SwarmRow) throws(JournalError) -> Revision? {
-    if isClosed.load(ordering: .acquiring) { throw .closed }
+    if isClosed { throw .closed }
     return commitQueue?.knownHead(of: swarm)
   }
 
@@ -144,8 +155,11 @@ final class OpenFile: Sendable {
     guard !isClosing.exchange(true, ordering: .acquiringAndReleasing) else { return }
     // A program that writes little and ends would otherwise leave it to the next, and that one to another.
     await settled()
-    isClosed.store(true, ordering: .releasing)
+    let startedReads = reads.withLock { exchange(&$0, with: nil) }
     await commitQueue?.close()
+    if let startedReads {
+      await withCheckedContinuation { continuation in startedReads.notify(queue: .global()) { continuation.resume() } }
+    }
     try await onThread { [path, access] () throws(JournalError) in
       do {
         switch access {
