@@ -9,7 +9,7 @@ import pathlib
 
 import pytest
 from nats_servers import PROGRAM, Servers
-from nested_tests import run_nested
+from nested_tests import run_nested, run_released
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
@@ -24,12 +24,15 @@ ACCOUNTS = "".join(
 
 @pytest.mark.skipif(not PROGRAM, reason="SKIPPED: there is no nats-server")
 @pytest.mark.parametrize("file", [*RELEASED, *NOW], ids=lambda file: f"{file.parent.name}/{file.stem}")
-def test_a_client_notices_no_difference(file, tmp_path):
+def test_a_client_notices_no_difference(file, tmp_path, capfd):
     taken = tmp_path / "accounts"
     taken.write_text("0")
     program = os.path.abspath(os.environ["MOAI_FLOW"])
     with contextlib.closing(Servers(accounts=f"accounts {{\n{ACCOUNTS}}}")) as servers:
-        run_nested(
-            "-m", "unittest", "-v", file.stem, folder=file.parent, MOAI_FLOW=str(HERE / "hub_on_nats.py"),
-            REAL=program, ENGINE=servers.url, ACCOUNTS=str(taken))
+        variables = {
+            "MOAI_FLOW": str(HERE / "hub_on_nats.py"), "REAL": program, "ENGINE": servers.url, "ACCOUNTS": str(taken)}
+        if file in RELEASED:
+            run_released(file, capfd, **variables)
+        else:
+            run_nested("-m", "unittest", "-v", file.stem, folder=file.parent, **variables)
     assert int(taken.read_text()) > 0, "no hub was started"

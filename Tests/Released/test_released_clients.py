@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from nested_tests import run_nested
+from nested_tests import run_nested, run_released
 
 pytestmark = pytest.mark.real_time
 
@@ -49,9 +49,9 @@ def releases_with(name):
 
 @releases_with("test_moaiflow.py")
 @pytest.mark.lengthy
-def test_a_released_python_client_passes_its_tests(release):
+def test_a_released_python_client_passes_its_tests(release, capfd):
     """§10.1, with hubs that are killed."""
-    run_nested("-m", "unittest", "-v", "test_moaiflow", folder=HERE / release)
+    run_released(HERE / release / "test_moaiflow.py", capfd)
 
 
 @pytest.mark.slow
