@@ -61,6 +61,43 @@ for (const [kind, initial, first, second, expected] of KINDS) {
       });
 }
 
+const OPERATION_KINDS = [
+  ["counter", 10, n => draft => draft.value += n, 17],
+  ["set", [0], n => draft => draft.value.push(n), [0, 1, 2, 4]],
+];
+for (const [kind, initial, add, expected] of OPERATION_KINDS) {
+  test(`a stored ${kind} opens after its value has changed below the edits of two openings`, async context => {
+    let refused = /^/;
+    const {url, server} = await context.proxy((request, response) => refused.test(request.url) && response.destroy());
+    const {state} = context.connect(url).bob;
+    const store = newFolder();
+    const open = () => state.copy(kind, kind, {store, initial});
+    for (const n of [1, 2]) {
+      const copy = await open();
+      copy.edit(add(n));
+      await copy.close();
+    }
+    const other = await context.alice.state.copy(kind, kind, {initial});
+    other.edit(add(4));
+    await other.close();
+    const sorted = value => Array.isArray(value) ? [...value].sort() : value;
+
+    refused = /\/edits/;
+    const updated = await open();
+    await eventually(() => String(sorted(updated.value)) === String(expected));
+    refused = /^/;
+    server.closeAllConnections();
+    await updated.close();
+    // Each opening rewrites the log.
+    await (await open()).close();
+
+    refused = /^$/;
+    const copy = await open();
+    await copy.flush();
+    assert.deepEqual(sorted(await context.alice.state.get(kind)), expected);
+  });
+}
+
 test("a stored copy fetches only what it has missed, and leaves no ID in a full sync", async context => {
   const {open, editAndClose, setOnline, bodies} = await storing(context, "document", {a: 0, b: 0});
   const {state} = context.alice;

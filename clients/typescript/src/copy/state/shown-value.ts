@@ -58,11 +58,16 @@ export class ShownValue {
     let missed: Patch|undefined;
     for (const each of stored) {
       const edit = {...each};
+      // The edits of a counter or a set form no chain of values, so the next edit must not find one.
+      if (edit.operations) {
+        this.edits.add(edit, undefined, undefined);
+        continue;
+      }
       const began = applyPatch(edited, edit.from);
       edited = applyPatch(began, edit.patch);
       const known = edit.from.length === 0 ? missed : undefined;
       missed = undefined;
-      if (!edit.followsRejected && !edit.operations) {
+      if (!edit.followsRejected) {
         const moved = movePatches(edit.patch, known ?? this.diff(began, this.visible));
         const showing = this.withEdit(began, edited, "local" in moved ? moved.local : undefined, edit.paths);
         this.show(showing);
