@@ -121,7 +121,7 @@ final class HubContext: Sendable {
 
   /// The swarm that the request's path names.
   func swarm(of request: HubRequest) async throws(Problem) -> Swarm {
-    try await request.caller.admitted(to: swarms.swarm(try request.name("swarm", SwarmName.init)))
+    try await request.caller.admitted(to: swarms.swarm(try request.swarmInPath()))
   }
 
   /// Answers a query as fresh as the request asks for.

@@ -67,7 +67,7 @@ struct AgentRules {
     let swarm =
       isMCP
       ? try request.mcpSwarmName()
-      : call.route.segments.contains("swarm") ? try request.name("swarm", SwarmName.init) : nil
+      : call.route.segments.contains("swarm") ? try request.swarmInPath() : nil
     let refusal = forbidden("an agent that the runner started may not do this; to reach the user, ask a question")
     guard swarm ?? rights.swarm == rights.swarm, call.route.permission != .administer else { throw refusal }
     guard isMCP || call.route.permission == .write else { return }
@@ -117,7 +117,7 @@ private struct Call {
   let route: Route
   let hub: HubContext
 
-  var swarm: Swarm { get async throws { try await hub.swarms.swarm(try request.name("swarm", SwarmName.init)) } }
+  var swarm: Swarm { get async throws { try await hub.swarms.swarm(try request.swarmInPath()) } }
   var body: StateValue { (try? request.json()) ?? .null }
   /// The route's path below the swarm, with `*` for each parameter.
   var resource: [Substring] { route.path.split(separator: "/").dropFirst(3).map { $0.first == "{" ? "*" : $0 } }

@@ -105,7 +105,7 @@ extension HubContext {
 extension HubRequest {
   /// The swarm that a request is about, if any.
   fileprivate func swarmName(in route: Route) throws(Problem) -> SwarmName? {
-    if route.segments.contains("swarm") { return try name("swarm", SwarmName.init) }
+    if route.segments.contains("swarm") { return try swarmInPath() }
     return route.path == "/mcp" ? try mcpSwarmName() : nil
   }
 

@@ -19,6 +19,8 @@ final class HubRequest: Sendable {
   /// The fields that the body may have.
   let fields: Set<UTF8String>
   let channel: any Channel
+  /// The path's swarm, if its name has already been parsed.
+  private let parsedSwarm: SwarmName?
   /// The envelope of an MCP message whose body was too long.
   let tooLong: MCPMessage?
   /// Set if an MCP tool derived the body from the current state: a hash of the tool's own arguments.
@@ -28,8 +30,8 @@ final class HubRequest: Sendable {
 
   init(
     method: HTTPRequest.Method, path: String, segments: PathParameters, query: QueryItems, headers: HTTPFields,
-    caller: Caller, body: ByteBuffer, fields: Set<UTF8String>, channel: any Channel, tooLong: MCPMessage? = nil,
-    derivedFrom: UInt64? = nil, isToolCall: Bool = false
+    caller: Caller, body: ByteBuffer, fields: Set<UTF8String>, channel: any Channel, parsedSwarm: SwarmName? = nil,
+    tooLong: MCPMessage? = nil, derivedFrom: UInt64? = nil, isToolCall: Bool = false
   ) {
     self.method = method
     self.path = path
@@ -40,6 +42,7 @@ final class HubRequest: Sendable {
     self.body = body
     self.fields = fields
     self.channel = channel
+    self.parsedSwarm = parsedSwarm
     self.tooLong = tooLong
     self.derivedFrom = derivedFrom
     self.isToolCall = isToolCall
@@ -58,6 +61,11 @@ final class HubRequest: Sendable {
   func name<Name>(_ segment: String, _ check: (String) throws(NameError) -> Name) throws(Problem) -> Name {
     let text = try self.segment(segment)
     do { return try check(text) } catch { throw .invalid("/\(segment)", error.problem) }
+  }
+
+  func swarmInPath() throws(Problem) -> SwarmName {
+    if let parsedSwarm { return parsedSwarm }
+    return try name("swarm", SwarmName.init)
   }
 
   func stateKey() throws(Problem) -> StateKey { try name("state_key", StateKey.init) }

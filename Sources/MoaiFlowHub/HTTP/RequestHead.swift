@@ -90,7 +90,7 @@ extension HubContext {
   /// Runs a route's handler once the body has arrived.
   func answer(
     _ request: RequestHead, of caller: Caller, by route: Route, _ segments: PathParameters, _ body: ByteBuffer,
-    tooLong: MCPMessage? = nil
+    parsedSwarm: SwarmName?, tooLong: MCPMessage?
   ) async throws -> HubResponse {
     if body.readableBytes > 0, route.takes == nil {
       throw Problem(
@@ -100,9 +100,9 @@ extension HubContext {
     let parsed = HubRequest(
       method: request.method, path: request.path, segments: segments,
       query: try QueryItems(request.query, allowing: route.query), headers: request.headers, caller: caller,
-      body: body, fields: route.names, channel: request.channel, tooLong: tooLong)
+      body: body, fields: route.names, channel: request.channel, parsedSwarm: parsedSwarm, tooLong: tooLong)
     if route.segments.contains("swarm") {
-      let swarm = try parsed.name("swarm", SwarmName.init)
+      let swarm = try parsed.swarmInPath()
       try caller.require(swarm)
       // `swarm(of:)` checks again, because the swarm may be closed now, or be replaced before the handler runs.
       if case .signed = caller, let open = swarms.open(swarm) { try caller.admitted(to: open) }

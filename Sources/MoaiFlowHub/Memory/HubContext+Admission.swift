@@ -9,7 +9,9 @@ extension HubContext {
     _ request: RequestHead, of caller: Caller, by route: Route, _ segments: PathParameters, _ body: ByteBuffer,
     tooLong: MCPMessage? = nil
   ) async throws -> HubResponse {
-    let name = swarmName(of: request, caller, route, segments)
+    // The route reports an invalid name, or one that the caller may not use.
+    let swarmInPath = segments["swarm"].flatMap { PercentEncoding.decode($0) }.flatMap { try? SwarmName($0) }
+    let name = (swarmInPath ?? mcpSwarmName(of: request, caller, route)).flatMap { caller.sees($0) ? $0 : nil }
     let pin = name.map { swarms.pins.pin($0) }
     defer { withExtendedLifetime(pin) {} }
     // An agent's read counts as a heartbeat only in an open swarm.
@@ -20,7 +22,8 @@ extension HubContext {
     if cost > 0 { try await admitWork(of: cost) }
     defer { if cost > 0 { finishWork(of: cost) } }
     if let memory = swarms.memory, route.method != .get, memory.growthRefusal != nil { await swarms.freeMemory() }
-    var response = try await answer(request, of: caller, by: route, segments, body, tooLong: tooLong)
+    var response = try await answer(
+      request, of: caller, by: route, segments, body, parsedSwarm: swarmInPath, tooLong: tooLong)
     switch response.body {
     case .stream(let stream):
       response.body = .stream(
@@ -55,15 +58,10 @@ extension HubContext {
     bodies.lane(for: cost).leave(cost)
   }
 
-  /// Nil if the request names no swarm that the caller may use. The route reports such errors.
-  private func swarmName(of request: RequestHead, _ caller: Caller, _ route: Route, _ segments: PathParameters)
-    -> SwarmName?
-  {
-    var name = segments["swarm"].flatMap { PercentEncoding.decode($0) }.flatMap { try? SwarmName($0) }
-    if name == nil, route.path == "/mcp" {
-      let named = try? QueryItems(request.query, allowing: route.query).name("swarm", SwarmName.init)
-      name = named ?? caller.token?.swarm ?? .default
-    }
-    return name.flatMap { caller.sees($0) ? $0 : nil }
+  /// Nil for a route other than MCP's.
+  private func mcpSwarmName(of request: RequestHead, _ caller: Caller, _ route: Route) -> SwarmName? {
+    guard route.path == "/mcp" else { return nil }
+    let named = try? QueryItems(request.query, allowing: route.query).name("swarm", SwarmName.init)
+    return named ?? caller.token?.swarm ?? .default
   }
 }

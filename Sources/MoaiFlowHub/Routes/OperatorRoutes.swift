@@ -28,7 +28,7 @@ extension Route {
         throw Problem.invalid("/revision", "must be at least 1, the revision of the first entry")
       }
       let evenIfIntact = try body.flag("even_if_intact")
-      let name = try request.name("swarm", SwarmName.init)
+      let name = try request.swarmInPath()
       if try body.flag("dry_run") {
         let loss = try await hub.swarms.loss(of: revision, of: name, evenIfIntact: evenIfIntact)
         return .json(loss.json(swarm: name, isSkipped: false))

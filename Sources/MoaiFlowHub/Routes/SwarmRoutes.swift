@@ -41,7 +41,7 @@ extension Route {
       answers: ResponseSchema(statuses: [200, 201], fields: status)
     ) {
       request, hub in
-      let name = try request.name("swarm", SwarmName.init)
+      let name = try request.swarmInPath()
       let author = try request.authorOrOperator()
       // Settings that cannot be read make no swarm.
       let settings = try request.body.readableBytes > 0 ? request.settings() : nil
@@ -96,7 +96,7 @@ extension Route {
       request, hub in
       _ = try request.authorOrOperator()
       try await hub.swarms.delete(
-        try request.name("swarm", SwarmName.init), key: try request.idempotencyKey())
+        try request.swarmInPath(), key: try request.idempotencyKey())
       return .json(["deleted": true])
     },
   ]

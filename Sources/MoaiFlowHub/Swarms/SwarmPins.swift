@@ -43,6 +43,12 @@ final class SwarmPins: Sendable {
     var lastUse = Int64.min
     var keptUntil = Int64.min
     var wasTried = false
+
+    /// Returns whether the slot is still needed.
+    mutating func apply(_ change: (inout Slot) -> Void) -> Bool {
+      change(&self)
+      return swarm != nil || pins != 0
+    }
   }
 
   private let slots = Mutex<[SwarmName: Slot]>([:])
@@ -101,9 +107,8 @@ final class SwarmPins: Sendable {
 
   private func update(_ name: SwarmName, _ change: (inout Slot) -> Void) {
     slots.withLock { slots in
-      var slot = slots[name] ?? Slot()
-      change(&slot)
-      slots[name] = slot.swarm == nil && slot.pins == 0 ? nil : slot
+      // Every request comes here twice, so the slot changes in place, with one lookup.
+      if !slots[name, default: Slot()].apply(change) { slots[name] = nil }
     }
   }
 }
