@@ -9,7 +9,7 @@ extension HubContext {
     _ request: RequestHead, of caller: Caller, by route: Route, _ segments: PathParameters, _ body: ByteBuffer,
     tooLong: MCPMessage? = nil
   ) async throws -> HubResponse {
-    // The route reports an invalid name, or one that the caller may not use.
+    // The route reports the error if the name is invalid, or if the caller may not use the swarm.
     let swarmInPath = segments["swarm"].flatMap { PercentEncoding.decode($0) }.flatMap { try? SwarmName($0) }
     let name = (swarmInPath ?? mcpSwarmName(of: request, caller, route)).flatMap { caller.sees($0) ? $0 : nil }
     let pin = name.map { swarms.pins.pin($0) }

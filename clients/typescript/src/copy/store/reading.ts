@@ -34,7 +34,7 @@ export class Contents {
     this.confirmed = applyPatch(this.confirmed, record.patch ?? []);
     const taken = this.takeUpTo(decided);
     this.start = this.edits.size > 0 ? applyPatch(this.start, taken) : applyPatch(this.confirmed, record.start ?? []);
-    // Operations have no use for `from`, and a store can have one that does not fit.
+    // Edits of a counter or a set do not need `from`, and an existing store can hold a stale patch there.
     for (const edit of record.edits ?? []) this.edits.set(edit.n, edit.operations ? {...edit, from: []} : edit);
     for (const marks of record.marks ?? []) Object.assign(this.edits.get(marks.n) as StoredEdit, marks);
     for (const edit of record.refused ?? []) this.refused.set(edit.id, edit);
