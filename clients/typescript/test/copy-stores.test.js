@@ -5,6 +5,7 @@ import {cp, mkdir, rmdir} from "node:fs/promises";
 import {join} from "node:path";
 import {mock} from "node:test";
 
+import {Contents} from "../dist/copy/store/reading.js";
 import {eventually, newFolder, range, runProgram, startSwitch, test} from "./support/fixtures.js";
 
 /** `open` uses one store, through a switch that is offline at first. */
@@ -97,6 +98,16 @@ for (const [kind, initial, add, expected] of OPERATION_KINDS) {
     assert.deepEqual(sorted(await context.alice.state.get(kind)), expected);
   });
 }
+
+test("a stored edit of a counter is read even if its patch from the previous edit is stale", () => {
+  const edit = (n, from) => ({n, from, patch: [], operations: [{op: "increment", by: 1}]});
+  const progress = {newest: 3, sent: 3, decided: 0, revision: 1};
+  const edits = [edit(1, []), edit(2, [{path: "", old: 10, new: 11}]), edit(3, [])];
+  const contents = new Contents();
+  contents.apply({...progress, index: 0, patch: [{path: "", new: 14}], edits});
+  contents.apply({...progress, index: 1, decided: 2});
+  assert.deepEqual([contents.start, [...contents.edits.keys()]], [14, [3]]);
+});
 
 test("a stored copy fetches only what it has missed, and leaves no ID in a full sync", async context => {
   const {open, editAndClose, setOnline, bodies} = await storing(context, "document", {a: 0, b: 0});
