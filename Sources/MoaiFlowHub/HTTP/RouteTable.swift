@@ -9,15 +9,16 @@ struct RouteTable: Sendable {
   final class Resource: Sendable {
     let template: String
     let routes: [Route]
-    /// For each segment, its text, or an empty string for a parameter.
-    fileprivate let literals: [String]
+    /// For each segment, its bytes, which are empty for a parameter.
+    fileprivate let literals: [[UInt8]]
     /// For each segment, the parameter's name, or an empty string for a literal.
     fileprivate let names: [String]
 
     fileprivate init(_ template: String, _ routes: [Route]) {
-      (self.template, self.routes) = (template, routes)
+      self.template = template
+      self.routes = routes
       let segments = template.split(separator: "/")
-      literals = segments.map { $0.hasPrefix("{") ? "" : String($0) }
+      literals = segments.map { $0.hasPrefix("{") ? [] : Array($0.utf8) }
       names = segments.map { $0.hasPrefix("{") ? String($0.dropFirst().dropLast()) : "" }
     }
 
@@ -26,11 +27,12 @@ struct RouteTable: Sendable {
 
     func route(for method: HTTPRequest.Method) -> Route? { routes.first { $0.method == method } }
 
-    fileprivate func matches(_ parts: [Substring.UTF8View]) -> Bool {
+    fileprivate func matches(_ segments: [Range<Int>], of path: UnsafeBufferPointer<UInt8>) -> Bool {
       // Most templates differ in their last segments.
-      parts.indices.reversed().allSatisfy { index in
-        let (literal, part) = (literals[index].utf8, parts[index])
-        return literal.isEmpty ? !part.isEmpty : literal.count == part.count && literal.elementsEqual(part)
+      segments.indices.reversed().allSatisfy { index in
+        let segment = segments[index]
+        if literals[index].isEmpty { return !segment.isEmpty }
+        return literals[index].count == segment.count && literals[index].elementsEqual(path[segment])
       }
     }
   }
@@ -51,28 +53,44 @@ struct RouteTable: Sendable {
 
   /// - Parameter path: percent-encoded, without the query.
   func match(_ path: String) -> (resource: Resource, parameters: PathParameters)? {
-    var rest = path[...].utf8
-    guard rest.popFirst() == UInt8(ascii: "/") else { return nil }
-    var parts: [Substring.UTF8View] = []
-    parts.reserveCapacity(resources.count)
-    while let end = rest.firstIndex(of: UInt8(ascii: "/")) {
-      guard parts.count < resources.count else { return nil }
-      parts.append(rest[..<end])
-      rest = rest[end...].dropFirst()
+    // Every request is matched, and comparing bytes is several times as fast as comparing slices of a string.
+    var text = path
+    return text.withUTF8 { bytes in
+      guard let segments = segments(of: bytes),
+        let resource = resources[segments.count].first(where: { $0.matches(segments, of: bytes) })
+      else { return nil }
+      return (resource, PathParameters(names: resource.names, path: path, segments: segments))
     }
-    if !rest.isEmpty || !parts.isEmpty { parts.append(rest) }
-    guard parts.count < resources.count, let resource = resources[parts.count].first(where: { $0.matches(parts) })
-    else {
-      return nil
+  }
+
+  /// Returns nil if the path is not absolute, or has more segments than any template.
+  private func segments(of path: UnsafeBufferPointer<UInt8>) -> [Range<Int>]? {
+    guard path.first == UInt8(ascii: "/") else { return nil }
+    var segments: [Range<Int>] = []
+    segments.reserveCapacity(resources.count)
+    var start = 1
+    for end in 1..<path.count where path[end] == UInt8(ascii: "/") {
+      guard segments.count < resources.count else { return nil }
+      segments.append(start..<end)
+      start = end + 1
     }
-    return (resource, PathParameters(names: resource.names, parts: parts))
+    if path.count > 1 { segments.append(start..<path.count) }
+    return segments.count < resources.count ? segments : nil
   }
 }
 
 /// The percent-encoded segments of a path, by the names that its template gives them.
 struct PathParameters: Sendable {
   fileprivate let names: [String]
-  fileprivate let parts: [Substring.UTF8View]
+  fileprivate let path: String
+  /// Offsets into the path's UTF-8.
+  fileprivate let segments: [Range<Int>]
 
-  subscript(name: String) -> Substring? { names.firstIndex(of: name).map { Substring(parts[$0]) } }
+  subscript(name: String) -> Substring? {
+    guard let index = names.firstIndex(of: name) else { return nil }
+    let bytes = path.utf8
+    let start = bytes.index(bytes.startIndex, offsetBy: segments[index].lowerBound)
+    let end = bytes.index(start, offsetBy: segments[index].count)
+    return Substring(bytes[start..<end])
+  }
 }
