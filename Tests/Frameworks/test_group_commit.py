@@ -11,7 +11,8 @@ from unittest import mock
 import pytest
 from counting_graph import counting_graph
 from harness import Crash, HubTestCase, crash, noise
-from moaiflow import HubError, Unreachable
+from moaiflow import HubError, Unreachable, _steps
+from moaiflow._group_commit import GroupCommitter
 from moaiflow.langgraph import SwarmSaver
 from real_hub import eventually, together
 from threads import config, contents, put
@@ -168,7 +169,7 @@ class BlockingTests(HubTestCase):
             put(saver, first, 2, {"n": 2})
 
         self.observed.state.reset(0 if interruption else None, once)
-        with mock.patch("moaiflow._steps._LINGER_SECONDS", 30):
+        with mock.patch.object(saver._committer, "_linger_seconds", 30):
             together(save_writes, save_checkpoint, seconds=20)
         return contents(SwarmSaver(self.member))
 
@@ -178,6 +179,16 @@ class BlockingTests(HubTestCase):
 
     def test_a_save_survives_the_interruption_of_the_thread_that_leads_it(self):
         self.assertEqual(self.save_a_step(crash), [(2, {"n": 2}, []), (1, {"n": 1}, [])])
+
+    def test_writes_wait_for_their_checkpoint_as_long_as_the_last_commit_took_within_bounds(self):
+        saver = SwarmSaver(self.member)
+        first = put(saver, config(), 1, {"n": 1})
+        starts_and_ends = [time for duration in (0.007, 60, 0, 0) for time in (0, duration)]
+        saver._committer = GroupCommitter(clock=mock.Mock(side_effect=starts_and_ends))
+        with mock.patch.object(_steps, "linger", wraps=_steps.linger) as linger:
+            for task in "abcd":
+                saver.put_writes(first, [("n", 2)], task)
+        self.assertEqual([call.args[1] for call in linger.call_args_list], [0.001, 0.007, 0.02, 0.001])
 
 
 class KillTests(HubTestCase):

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 import threading
+import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import Enum, auto
@@ -28,6 +29,10 @@ _MAX_CHANGES = 100
 # The longest wait for the previous group. A higher value makes larger groups on a slow connection. A lower value lets
 # changes pass a large upload sooner.
 _MAX_QUEUE_SECONDS = 0.25
+# A thread waits for an expected change as long as the last commit took, within these bounds. Both times grow when many
+# threads compete for the interpreter. Higher bounds save more requests, but delay a commit that no change joins.
+_MIN_LINGER_SECONDS = 0.001
+_MAX_LINGER_SECONDS = 0.02
 
 
 class _State(Enum):
@@ -55,7 +60,9 @@ class _Group:
 class GroupCommitter:
     """Threads, event loops and forked processes can share it."""
 
-    def __init__(self) -> None:
+    def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
+        self._clock = clock
+        self._linger_seconds = _MIN_LINGER_SECONDS
         # The newest unfinished group, by process, event loop and scope.
         self._groups: dict[tuple[int, object, str], _Group] = {}
         self._locks: dict[int, threading.Lock] = {}
@@ -103,10 +110,11 @@ class GroupCommitter:
     def _lead(self, scope: Scope, group: _Group, previous: _Group | None) -> Steps[None]:
         if previous:
             yield from _steps.wait(previous.ended, _MAX_QUEUE_SECONDS)
-        yield from _steps.linger(group.complete)
+        yield from _steps.linger(group.complete, self._linger_seconds)
         with self._lock:
             group.state = _State.COMMITTING
             changes = list(group.changes.values())
+        start = self._clock()
         try:
             yield from scope.update(lambda transaction: transaction.collect(changes), cached=True)
         except Exception as error:  # noqa: BLE001, because repeating each change alone shows whose error it is
@@ -114,3 +122,4 @@ class GroupCommitter:
                 group.error = error
         else:
             group.state = _State.COMMITTED
+            self._linger_seconds = min(max(self._clock() - start, _MIN_LINGER_SECONDS), _MAX_LINGER_SECONDS)

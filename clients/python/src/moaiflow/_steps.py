@@ -22,8 +22,6 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 PAGE_SIZE = 1_000
-# The longest that a thread lingers. It loses this much time if the event does not come.
-_LINGER_SECONDS = 0.001
 
 Event = threading.Event | asyncio.Event
 
@@ -162,10 +160,10 @@ def wait(event: Event, seconds: float | None = None) -> Steps[None]:
     yield _Local(lambda: cast("threading.Event", event).wait(seconds), wait_in_loop)
 
 
-def linger(event: Event) -> Steps[None]:
-    """Gives the tasks or threads that are ready to run a chance to set the event."""
+def linger(event: Event, seconds: float) -> Steps[None]:
+    """Waits briefly for the event: up to `seconds` in a thread, or one turn of an event loop."""
     if not event.is_set():
-        yield _Local(lambda: cast("threading.Event", event).wait(_LINGER_SECONDS), lambda: asyncio.sleep(0))
+        yield _Local(lambda: cast("threading.Event", event).wait(seconds), lambda: asyncio.sleep(0))
 
 
 class Runner:
