@@ -1,4 +1,4 @@
-r"""Whether more hubs serve more writers: `make cluster`. Hubs here share two cores, so each gets a small part of one.
+r"""Whether more hubs serve more writers: `make bench-speed`. The hubs share two cores, so each gets a part of one.
 
     Tools/pytest Tests/Cluster/test_cluster_growth.py
 """
