@@ -96,6 +96,8 @@ struct HistorySlice<Item: Sendable>: Sendable {
 struct HistoryOperation<Answer: Sendable>: LocalOperation {
   let begin: @Sendable (SwarmMachine) throws(SwarmError) -> OperationStep<Answer>
 
+  var isQuestion: Bool { true }
+
   mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Answer>
   {
     if let error = swarm.stopped, error != .closed { throw error }

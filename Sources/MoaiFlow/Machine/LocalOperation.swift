@@ -12,7 +12,8 @@ package protocol LocalOperation: Sendable {
   static var isCancellable: Bool { get }
   /// True if it waits only after it has written. Cancellation then acts as a timeout, so the caller sees the write.
   static var hasWritten: Bool { get }
-  /// True if it never writes. Its journal reads then do not delay writers.
+  /// True if it never writes. Its journal reads then do not delay writers, and a step that returns `.find` is
+  /// repeated if a trim interrupts the read.
   var isQuestion: Bool { get }
 
   mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Answer>

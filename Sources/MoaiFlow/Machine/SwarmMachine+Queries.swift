@@ -4,6 +4,8 @@ import MoaiCRDT
 struct QueryOperation: LocalOperation {
   let query: Query
 
+  var isQuestion: Bool { true }
+
   mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Answer>
   {
     if let error = swarm.stopped, error != .closed { throw error }

@@ -5,6 +5,9 @@ extension Swarm {
   /// them, and must still send each a response.
   @TaskLocal package static var treatsCancellationAsTimeout = false
 
+  /// How often a query starts again because history was trimmed while it read. Each restart can cost a replay.
+  private static let trimRestartLimit = 3
+
   private var past: ReplayableJournal { ReplayableJournal(entries: journal, limits: options.tableLimits) }
 
   private enum Progress<Answer: Sendable>: Sendable {
@@ -103,13 +106,20 @@ extension Swarm {
     }
     known = machine.core.revision
     var event = latest
+    var restarts = 0
     while true {
       switch try advance(&operation, event) {
       case .done(let answer): return .done(answer)
       case .find(let find):
+        let horizon = machine.horizon
         try await queryReplays.enter()
         defer { queryReplays.leave() }
-        return .done(try await find(past))
+        do throws(SwarmError) {
+          return .done(try await find(past))
+        } catch .trimmed where operation.isQuestion && machine.horizon > horizon && restarts < Swarm.trimRestartLimit {
+          // Repeat the step, so that it reads from the new horizon.
+          restarts += 1
+        }
       case .append where Local.isCancellable && Task.isCancelled:
         guard Swarm.treatsCancellationAsTimeout else { throw abandon(&operation, .cancelled) }
         event = .abandoned

@@ -44,6 +44,26 @@ import Testing
       base == .trimmed("base revision 4 is too old, because history is trimmed to revision 5; read the key again"))
   }
 
+  @Test("§6.1 a history query that a trim interrupts returns the remaining history")
+  func trimDuringHistoryQueries() async throws {
+    let bench = try await SwarmBench()
+    let swarm = try await bench.open { $0.pastReaders = 1 }
+    let alice = try await swarm.join(as: "alice")
+    for _ in 0..<5 { try await alice.state.increment("c") }
+    try await swarm.saveCheckpoint()
+    for _ in 0..<5 { try await alice.state.increment("c") }
+    // Hold the queries after they have chosen their range.
+    try await swarm.holdQueries()
+    async let ofKey = swarm.state.history(of: "c")
+    async let ofAgent = swarm.agents.history(of: "alice")
+    try await eventually { await swarm.waitingQuestions == 2 }
+    try await trim(swarm, bench, to: 5)
+    try await bench.journal.trim(to: 5)
+    await swarm.releaseQueries()
+    #expect(try await ofKey.changes.map(\.revision) == [10, 9, 8, 7, 6])
+    #expect(try await ofAgent.horizon == 5)
+  }
+
   @Test("§5.3 changes and followers from before the horizon get a snapshot that replaces")
   func snapshots() async throws {
     let bench = try await SwarmBench()
@@ -121,4 +141,9 @@ import Testing
     }
     #expect(snapshots > 0)
   }
+}
+
+extension Swarm {
+  fileprivate func holdQueries() async throws { try await queryReplays.enter() }
+  fileprivate func releaseQueries() { queryReplays.leave() }
 }
