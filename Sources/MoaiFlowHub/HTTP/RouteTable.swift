@@ -53,7 +53,7 @@ struct RouteTable: Sendable {
 
   /// - Parameter path: percent-encoded, without the query.
   func match(_ path: String) -> (resource: Resource, parameters: PathParameters)? {
-    // Every request is matched, and comparing bytes is several times as fast as comparing slices of a string.
+    // Every request is matched, and comparing bytes takes fewer instructions than comparing slices of a string.
     var text = path
     return text.withUTF8 { bytes in
       guard let segments = segments(of: bytes),
