@@ -239,7 +239,7 @@ class PageTests(PageTestCase):
         eventually(lambda: self.texts("h1") == ["second"])
         self.types("?")
         self.sees("Enable single-key shortcuts")
-        self.field("dialog [type=checkbox]").click()
+        self.click("dialog [type=checkbox]")
         self.press("Close")
         self.dialogCloses()
         self.types("c")

@@ -70,7 +70,7 @@ class DocumentTestCase(PageTestCase):
         eventually(lambda: self.swarm.state.value(key) == value, 15)
 
     def choose(self, position: int, side: str) -> None:
-        self.browser.execute_script("arguments[0].click()", self.field(f"[name='choice {position}'][value={side}]"))
+        self.click(f"[name='choice {position}'][value={side}]")
 
     def edit(self, key: str) -> None:
         self.open(f"state/key/{key}")
@@ -375,7 +375,7 @@ class CombinedTests(DocumentTestCase):
         self.write("ann", "copy.sh", "echo -rf copy\n")
         self.open("state/key/copy.sh")
         revision = self.swarm.state.history("copy.sh")["changes"][1]["revision"]
-        self.field(f"[data-focus='revert {revision}']").click()
+        self.click(f"[data-focus='revert {revision}']")
         eventually(lambda: self.texts("dialog .combined pre") == ["echo -rf build"], 15)
 
     @pytest.mark.essential

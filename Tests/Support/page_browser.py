@@ -117,8 +117,14 @@ class PageTestCase(unittest.TestCase):
 
         WebDriverWait(self.browser, 15, poll_frequency=0.05).until(click, f"there is no {words!r} to press")
 
+    def click(self, selector: str) -> None:
+        """Finds and clicks a control in one script, because a redraw may replace it."""
+        script = "const found = document.querySelector(arguments[0]); found?.focus(); found?.click(); return !!found;"
+        wait = WebDriverWait(self.browser, 15, poll_frequency=0.05)
+        wait.until(lambda browser: browser.execute_script(script, selector), f"there is no {selector}")
+
     def field(self, selector: str) -> object:
-        """Focuses a field, which keeps a redraw from replacing it."""
+        """Focuses a field, which keeps a redraw from replacing it. Use `click` for a button or a checkbox."""
         script = "const field = document.querySelector(arguments[0]); field?.focus(); return field;"
         wait = WebDriverWait(self.browser, 15, poll_frequency=0.05)
         return wait.until(lambda browser: browser.execute_script(script, selector), f"there is no {selector}")
