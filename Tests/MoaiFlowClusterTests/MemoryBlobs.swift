@@ -54,6 +54,8 @@ final class MemoryBlobs: BlobStore {
 
   /// How often it was asked for a page of a log.
   let questions = Atomic(0)
+  /// Runs before each page of a log is read.
+  let willRead = Mutex<@Sendable () async -> Void>({})
   /// Runs before each part of a checkpoint is stored.
   let willPut = Mutex<@Sendable () async -> Void>({})
   /// Whether it is not told what others append, and has to ask.
@@ -155,6 +157,7 @@ final class MemoryBlobs: BlobStore {
 
   func read(_ epoch: Epoch, after sequence: UInt64, byteLimit: Int) async throws(BlobError) -> [StoredBlob] {
     questions.add(1, ordering: .relaxed)
+    await willRead.withLock { $0 }()
     let log = shared.content.withLock { $0.logs[epoch] }
     guard let log else { throw .absent }
     return Array(log.blobs.drop { $0.sequence <= sequence }.prefix(7))

@@ -42,10 +42,13 @@ actor FrameTail {
   private static let silence = 1_000
   /// Frames between two places that are remembered.
   private static let markEvery: UInt64 = 256
+  /// The pause before a caller checks another caller's fetch again, or repeats an empty one.
+  private static let pollInterval = Duration.milliseconds(5)
 
   private let store: any BlobStore
   private let swarm: SwarmName
   private let epoch: Epoch
+  private let stallLimit: Duration
   /// Rings whenever there is something new, and when nothing more will come.
   nonisolated let bell = Bell()
   nonisolated let isOver = Atomic(false)
@@ -60,6 +63,8 @@ actor FrameTail {
   private var pageSize = PageSize()
   /// Whether a caller is fetching the frames after ``place``. The others wait for that page.
   private var isFetching = false
+  /// The number of fetches that have started. It distinguishes a fetch from the next one.
+  private var fetchCount = 0
   /// Where the last reader of old entries stopped.
   private var lastRead: FramePlace?
   /// Why nothing further can be counted.
@@ -93,12 +98,18 @@ actor FrameTail {
     let waiter: CheckedContinuation<Void, Never>
   }
 
-  /// - Parameter marks: places that are known, ascending. The tail begins at the last one.
-  init(_ store: any BlobStore, _ swarm: SwarmName, _ epoch: Epoch, marks: [FramePlace]) {
+  /// - Parameters:
+  ///   - marks: Known places, in ascending order. The tail starts at the last one.
+  ///   - stallLimit: How long a read retries while the storage backend returns no frames.
+  init(
+    _ store: any BlobStore, _ swarm: SwarmName, _ epoch: Epoch, marks: [FramePlace],
+    stallLimit: Duration = .seconds(10)
+  ) {
     self.store = store
     self.swarm = swarm
     self.epoch = epoch
     self.marks = marks
+    self.stallLimit = stallLimit
     reached = Mutex(marks.last ?? FramePlace())
   }
 
@@ -222,29 +233,47 @@ actor FrameTail {
       if let sequence { sequence } else {
         try await asking { () async throws(BlobError) in try await store.end(of: epoch) }
       }
-    var advancedAt = ContinuousClock.now
+    var progress = (sequence: place.sequence, time: ContinuousClock.now)
     while place.sequence < end {
       if let failure { throw failure }
-      let start = place.sequence
-      await expect(start + 1)
-      if place.sequence == start, !isFetching, failure == nil { try await fetchNextPage() }
-      guard place.sequence == start else {
-        advancedAt = .now
-        continue
+      await expect(progress.sequence + 1)
+      if place.sequence == progress.sequence, failure == nil { try await fetchNextPage() }
+      if place.sequence != progress.sequence {
+        progress = (place.sequence, .now)
+      } else if failure == nil {
+        try await backOff(after: place.revision, stalledSince: progress.time)
       }
-      if let failure { throw failure }
-      // Another caller is fetching, or the replica that responded is behind.
-      guard ContinuousClock.now - advancedAt < .seconds(10), !Task.isCancelled else {
-        throw .failed(
-          "the storage backend reports entries after revision \(place.revision) but does not return them")
-      }
-      try? await Task.sleep(for: .milliseconds(5))
     }
     if let failure { throw failure }
   }
 
+  /// Pauses after a fetch that returned no frames, which happens if the replica that responded is behind.
+  ///
+  /// - Throws: `.failed` if the task is cancelled, or the stall has lasted for ``stallLimit``.
+  private func backOff(after revision: Revision, stalledSince start: ContinuousClock.Instant) async throws(JournalError)
+  {
+    guard !Task.isCancelled else { throw .failed("the read was cancelled") }
+    guard ContinuousClock.now - start < stallLimit else {
+      throw .failed("the storage backend reports entries after revision \(revision) but does not return them")
+    }
+    try? await Task.sleep(for: FrameTail.pollInterval)
+  }
+
+  /// Fetches the page after ``place``. If a fetch is in flight, waits until that fetch ends or a frame arrives.
+  ///
+  /// Only the storage backend's request timeout bounds the wait, because one page on a slow link can take longer than
+  /// ``stallLimit``.
   private func fetchNextPage() async throws(JournalError) {
+    guard !isFetching else {
+      let fetch = fetchCount
+      let start = place
+      while isFetching, fetchCount == fetch, place == start, failure == nil, !Task.isCancelled {
+        try? await Task.sleep(for: FrameTail.pollInterval)
+      }
+      return
+    }
     isFetching = true
+    fetchCount += 1
     defer { isFetching = false }
     let page = try await page(after: place.sequence)
     if let first = page.first, first.sequence > place.sequence + 1 { failure = .trimmed(horizon: place.revision) }
@@ -329,6 +358,7 @@ actor FrameTail {
     var start = try place(before: revision)
     var found: [Item] = []
     var size = 0
+    var advancedAt = ContinuousClock.now
     while found.count < limit, size < byteLimit || found.isEmpty, start.revision < place.revision {
       let sequence = start.sequence
       let page = try await page(after: sequence)
@@ -347,7 +377,11 @@ actor FrameTail {
         size += items.reduce(0) { $0 + $1.entry.payload.count }
         guard found.count < limit, size < byteLimit else { break }
       }
-      if page.isEmpty { try? await Task.sleep(for: .milliseconds(5)) }
+      if page.isEmpty {
+        try await backOff(after: start.revision, stalledSince: advancedAt)
+      } else {
+        advancedAt = .now
+      }
       if Task.isCancelled { throw .failed("the read was cancelled") }
     }
     return FrameTail.page(found, after: revision, limit, byteLimit)
