@@ -44,6 +44,19 @@ extension NATSBlobs {
     throw .unreachable(reason ?? connection.silence)
   }
 
+  /// Reads messages from any replica of a stream. Returns nil if no replica responds within 30 s.
+  ///
+  /// NATS picks the replica at random, and it may be unreachable or behind a slow link. The request is therefore sent
+  /// again every 5 s, and a late response from a slow replica still counts.
+  static func directGet(
+    _ connection: NATSConnection, from stream: String, _ body: StateValue,
+    until isLast: @escaping @Sendable (NATSConnection.Message) -> Bool = { _ in true }
+  ) async -> [NATSConnection.Message]? {
+    await connection.request(
+      "$JS.API.DIRECT.GET.\(stream)", Array(JSONWriter.text(body).utf8), milliseconds: 5_000,
+      keepsPartialResponse: true, resends: 5, until: isLast)
+  }
+
   /// Creates a stream. An existing stream stays unchanged, because an operator may have set its replicas or limits.
   ///
   /// - Returns: how many servers keep it.

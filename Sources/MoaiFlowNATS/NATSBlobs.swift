@@ -260,17 +260,22 @@ final class NATSBlobs: BlobStore {
       "seq": .int(Int64(sequence + 1)), "batch": 500, "max_bytes": .int(Int64(byteLimit)),
       "next_by_subj": .string(UTF8String("moai.j.\(epoch).*")),
     ]
-    // Any replica answers; the end is a message without a place.
-    let answers = await connection.request(
-      "$JS.API.DIRECT.GET.\(Self.stream(epoch))", Array(JSONWriter.text(ask).utf8), milliseconds: 5_000,
-      keepsPartialResponse: true, until: { $0.sequence == nil })
+    // A message without a sequence number ends the batch.
+    let answers = await Self.directGet(connection, from: Self.stream(epoch), ask, until: { $0.sequence == nil })
     guard let answers else { throw .unreachable(connection.silence) }
     if answers.last?.status == "503" {
       // Nobody serves the log now, or there is none; who leads the servers knows.
       _ = try await end(of: epoch)
       throw .unreachable("the log is not available from any NATS server yet")
     }
-    return answers.compactMap(Self.blob)
+    return Self.page(from: answers)
+  }
+
+  /// The blobs in a response, each once. Several attempts of a request can deliver the same blob.
+  static func page(from messages: [NATSConnection.Message]) -> [StoredBlob] {
+    var page: [StoredBlob] = []
+    for blob in messages.lazy.compactMap(blob) where blob.sequence > page.last?.sequence ?? 0 { page.append(blob) }
+    return page
   }
 
   @Sendable private static func blob(_ message: NATSConnection.Message) -> StoredBlob? {
@@ -318,9 +323,8 @@ final class NATSBlobs: BlobStore {
 
   func part(_ part: Int, of run: UInt64, in epoch: Epoch) async throws(BlobError) -> [UInt8]? {
     let ask: StateValue = ["last_by_subj": .string(UTF8String(Self.part(part, run, epoch)))]
-    // Any replica answers this with the bytes as they are. One that is behind may lack them; then who leads the servers is asked.
-    let answers = await connection.request(
-      "$JS.API.DIRECT.GET.\(Self.runs)", Array(JSONWriter.text(ask).utf8), milliseconds: 5_000)
+    // A replica returns the bytes without encoding them. If it is behind and lacks the part, the leader has it.
+    let answers = await Self.directGet(connection, from: Self.runs, ask)
     if let answer = answers?.first, answer.sequence != nil { return answer.bytes }
     do throws(BlobError) {
       let found = try await api("STREAM.MSG.GET.\(Self.runs)", ask)

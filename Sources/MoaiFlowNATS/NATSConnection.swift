@@ -42,6 +42,9 @@ package final class NATSConnection: Sendable {
       /// The message, and the subject on which the servers publish it again once it is stored.
       let echo: (subject: String, bytes: [UInt8])?
       let caller: CheckedContinuation<[Message]?, Never>
+      let send: @Sendable () -> Void
+      /// How many more times a timeout sends the request again.
+      var resends: Int
       var answers: [Message] = []
       var heardAt = ContinuousClock.now
     }
@@ -218,7 +221,20 @@ package final class NATSConnection: Sendable {
     request.caller.resume(returning: request.keepsPartialResponse && !request.answers.isEmpty ? request.answers : nil)
   }
 
-  /// Ends the requests that nobody answers, for as long as there are any.
+  /// Sends a request again if it has no response yet and has resends left. Otherwise ends the request.
+  private func timeOut(_ number: UInt64) {
+    let send: (@Sendable () -> Void)? = requests.withLock { requests in
+      guard var request = requests.open[number], request.answers.isEmpty, request.resends > 0 else { return nil }
+      request.resends -= 1
+      request.heardAt = .now
+      requests.open[number] = request
+      return request.send
+    }
+    guard let send else { return giveUp(number) }
+    outbox.pass(send)
+  }
+
+  /// Checks the open requests for timeouts, until none is open.
   private func watchRequests() async {
     while true {
       try? await Task.sleep(for: NATSConnection.watch)
@@ -229,7 +245,7 @@ package final class NATSConnection: Sendable {
           ? requests.open.filter { now - $0.value.heardAt >= $0.value.patience }.map(\.key) : nil
       }
       guard let late else { return }
-      for number in late { giveUp(number) }
+      for number in late { timeOut(number) }
     }
   }
 
@@ -262,14 +278,19 @@ package final class NATSConnection: Sendable {
   ///   - echo: the subject on which the servers publish the message again once it is stored, if it is one of a ``stream(_:_:_:)``. They do
   ///     so before they answer, so whatever comes first is the answer.
   ///   - keepsPartialResponse: whether a timeout returns the messages that have arrived, if there are any.
+  ///   - resends: how many times a timeout without any response sends the request again. Late responses to earlier
+  ///     attempts still count, so the result can mix the messages of several attempts.
   package func request(
     _ subject: String, _ bytes: [UInt8], headers: [(String, String)] = [], milliseconds: Int = 2_000,
-    echo: String? = nil, keepsPartialResponse: Bool = false,
+    echo: String? = nil, keepsPartialResponse: Bool = false, resends: Int = 0,
     until isLast: @escaping @Sendable (Message) -> Bool = { _ in true }
   ) async -> [Message]? {
     let number = requests.withLock { requests in
       requests.count += 1
       return requests.count
+    }
+    let attempt: @Sendable () -> Void = { [self] in
+      if !send(subject, bytes, headers: headers, reply: "\(inbox).\(number)") { giveUp(number) }
     }
     return await withTaskCancellationHandler {
       await withCheckedContinuation { caller in
@@ -278,15 +299,13 @@ package final class NATSConnection: Sendable {
             number,
             .init(
               isLast: isLast, patience: .milliseconds(milliseconds), keepsPartialResponse: keepsPartialResponse,
-              echo: echo.map { ($0, bytes) }, caller: caller))
+              echo: echo.map { ($0, bytes) }, caller: caller, send: attempt, resends: resends))
           defer { requests.isWatched = true }
           return !requests.isWatched
         }
         if mustWatch { Task { await watchRequests() } }
         guard !Task.isCancelled else { return giveUp(number) }
-        outbox.pass { [self] in
-          if !send(subject, bytes, headers: headers, reply: "\(inbox).\(number)") { giveUp(number) }
-        }
+        outbox.pass(attempt)
       }
     } onCancel: {
       giveUp(number)

@@ -174,6 +174,21 @@ class ClusterFaults(unittest.TestCase):
         for key in range(10):
             eventually(lambda key=key: there.state.read(f"k{key}").value[:3] == f"7{key}x", 60)
 
+    @pytest.mark.benchmark
+    def test_large_entries_and_a_slow_replica(self) -> None:
+        """A new hub opens the swarm although one replica needs longer than a read's timeout for each entry"""
+        servers = Servers(3, wired=True)
+        self.addCleanup(servers.close)
+        engine = servers.url.split(",")[0]
+        ann = self.swarm(self.hub(engine)).join("ann")
+        for number in range(24):
+            ann.state.set("k", f"{number}" + "x" * 1_000_000)
+        for stream in servers.ask("$JS.API.STREAM.NAMES")["streams"]:
+            servers.lead(stream, 0)
+        servers.slow_down(2, 150_000)
+        there = self.swarm(self.hub(engine), patience=300)
+        self.assertEqual(there.state.read("k").value[:3], "23x")
+
     def test_a_hub_that_sleeps_for_a_minute(self) -> None:
         """What it held for its agents is another's by then, and it does not write what is no longer true"""
         sleeper, other = self.hub(self.servers.url), self.hub(self.servers.url)
