@@ -19,8 +19,14 @@ final class Timeout: Sendable {
       ended()
       return
     }
+    startTimer(limit, clock, ended)
+  }
+
+  private func startTimer(_ limit: Duration, _ clock: some Clock<Duration>, _ ended: @escaping @Sendable () -> Void) {
+    // Read the clock here, because the task may start much later on a busy executor.
+    let deadline = clock.now.advanced(by: limit)
     let timer = Task {
-      do { try await clock.sleep(for: limit) } catch { return }
+      do { try await clock.sleep(until: deadline, tolerance: nil) } catch { return }
       self.run(out: ended)
     }
     state.withLock { $0.timer = timer }
