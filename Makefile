@@ -281,7 +281,7 @@ runner-chaos: build ## land 50 tasks with real git while runners are killed 100 
 	RUNNER_TASKS=50 RUNNER_KILLS=100 Tools/pytest Tests/Runner -k test_random_kills --timeout 3600
 
 .PHONY: bench
-bench: setup ## run the benchmarks of docs/Performance.md, or only SUITE=journal, SUITE=hub and so on
+bench: setup ## run the benchmarks of docs/reference/Performance.md, or only SUITE=journal, SUITE=hub and so on
 	@Tools/build --configuration release --product moai-flow
 	@Tools/build --configuration release --product moai-flow-dev
 	.build/release/moai-flow-dev bench $(SUITE)

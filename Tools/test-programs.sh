@@ -13,7 +13,7 @@ set -eu
 cd "$(dirname "$0")/.."
 tools=$PWD/.build-tools
 
-# Whether the one on the PATH is as new as docs/Cluster.md asks.
+# Whether the one on the PATH is as new as docs/operate/Cluster.md asks.
 new_nats_server() {
   found=$(nats-server --version 2>/dev/null | sed 's/.*v//')
   [ "$(printf '%s\n' 2.15.1 "${found:-0}" | sort -V | head -n 1)" = 2.15.1 ]

@@ -2,7 +2,7 @@ import ArgumentParser
 import Foundation
 import MoaiFlow
 
-/// `moai-flow-dev bench`: the workloads of `docs/Performance.md` on this machine, checked.
+/// `moai-flow-dev bench`: the workloads of `docs/reference/Performance.md` on this machine, checked.
 struct Bench: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     abstract: "Measure this machine on fixed work, and check that the work came out right.",

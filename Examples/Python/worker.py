@@ -4,7 +4,7 @@
     PYTHONPATH=clients/python python3 Examples/Python/worker.py http://127.0.0.1:8420 bob 5 5
 
 This does 5 pieces of work, then waits until all workers together have done 5. To make two workers wait for each
-other, start both with `5 10`. For a worker that processes the task queue, see docs/Python.md.
+other, start both with `5 10`. For a worker that processes the task queue, see docs/work/Workers.md.
 """
 
 import os

@@ -5,7 +5,7 @@ import Synchronization
 /// What the servers that keep the swarms say of themselves: whether they flush each write before they answer, and what their clocks show.
 ///
 /// By default they flush every two minutes. Only their system account tells the setting; a hub's account may ask for it under
-/// `moai.settings` where the servers' configuration lets it (docs/Cluster.md).
+/// `moai.settings` where the servers' configuration lets it (docs/operate/Cluster.md).
 struct NATSSurvey {
   /// Earlier ones lose acknowledged messages when a stream is compacted, whatever the setting.
   private static let version = [2, 15, 1]

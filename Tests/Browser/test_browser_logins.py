@@ -1,4 +1,4 @@
-"""Runs the commands, the back end, the page and the worker of docs/Logins.md."""
+"""Runs the commands, the back end, the page and the worker of docs/operate/Logins.md."""
 
 import os
 import re
@@ -10,7 +10,7 @@ from browser_client import ROOT, BrowserClientTestCase
 from real_hub import RealHub, eventually, free_ports
 from token_issuer import call
 
-GUIDE = (ROOT / "docs/Logins.md").read_text()
+GUIDE = (ROOT / "docs/operate/Logins.md").read_text()
 
 # Makes the guide's programs sign with the hub's test clock.
 CLOCK = 'int(Path("clock").read_text()) / 1000'

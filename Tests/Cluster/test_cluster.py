@@ -1,4 +1,4 @@
-r"""Several hubs as one, on servers of NATS JetStream (docs/Cluster.md).
+r"""Several hubs as one, on servers of NATS JetStream (docs/operate/Cluster.md).
 
     Tools/pytest Tests/Cluster/test_cluster.py
 """
@@ -561,7 +561,7 @@ class TwoHubs(ClusterTests):
                 eventually(lambda hub=hub: not hub.client.swarm().status(), 5)
             self.assertEqual(refused.exception.status, 401)
             hub.stop()
-        # docs/Security.md
+        # docs/operate/Security.md
         self.servers.ask("$JS.API.STREAM.PURGE.MOAI", b'{"filter": "moai.c.note/tokens"}')
         for file in [*pathlib.Path(folder.name).glob("h1/tokens.json*"), *(
                 file for hub in hubs for file in pathlib.Path(hub.folder.name).glob("data/tokens.json*"))]:

@@ -1,4 +1,4 @@
-r"""Documents that are written at several hubs, on a NATS JetStream server (docs/Cluster.md).
+r"""Documents that are written at several hubs, on a NATS JetStream server (docs/operate/Cluster.md).
 
     Tools/pytest Tests/Cluster/test_cluster_documents.py
 

@@ -82,7 +82,7 @@ def test_a_trim_at_one_hub_erases_at_all_hubs(servers, hubs, planted, writers):
 
     together(trim, *[write] * writers)
     assert_erased(servers, hubs, planted)
-    # docs/Backup.md says that the server keeps purged entries in the log's block file.
+    # docs/operate/Backup.md says that the server keeps purged entries in the log's block file.
     assert secrets_in_files(servers.folder.name)
     for hub in hubs:
         hub.stop()

@@ -1,4 +1,4 @@
-r"""Faults around several hubs on servers of NATS JetStream that take longer to try (docs/Cluster.md): `make cluster`.
+r"""Faults of several hubs on NATS JetStream that take longer to try (docs/operate/Cluster.md): `make cluster`.
 
     Tools/pytest Tests/Cluster/test_cluster_faults.py
 """

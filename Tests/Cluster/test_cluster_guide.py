@@ -1,4 +1,4 @@
-r"""Follows docs/Cluster.md with its own configuration and commands, on loopback ports: `make cluster`.
+r"""Follows docs/operate/Cluster.md with its own configuration and commands, on loopback ports: `make cluster`.
 
     Tools/pytest Tests/Cluster/test_cluster_guide.py
 """
@@ -18,7 +18,7 @@ from real_hub import free_ports
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
-GUIDE = (pathlib.Path(__file__).parents[2] / "docs/Cluster.md").read_text()
+GUIDE = (pathlib.Path(__file__).parents[2] / "docs/operate/Cluster.md").read_text()
 
 
 def block(language, containing):

@@ -1,4 +1,4 @@
-"""Runs the nginx configuration of docs/Cluster.md in front of two hubs."""
+"""Runs the nginx configuration of docs/operate/Cluster.md in front of two hubs."""
 
 import contextlib
 import json
@@ -20,7 +20,7 @@ from real_hub import RealHub, eventually, free_ports
 pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
 NGINX = shutil.which("nginx") or shutil.which("nginx", path=TOOLS)
-GUIDE = (Path(__file__).parents[2] / "docs/Cluster.md").read_text()
+GUIDE = (Path(__file__).parents[2] / "docs/operate/Cluster.md").read_text()
 FRAME = """
 daemon off; master_process off; pid pid; error_log stderr;
 events {}

@@ -5,8 +5,8 @@ import Testing
 
 @testable import ProcessTestSupport
 
-/// Starts what README.md and docs/MCP.md tell clients to start.
-@Suite("docs/MCP.md says what works", .processes) struct AgentsPageTests {
+/// Starts what README.md and docs/coding-agents/MCP.md tell clients to start.
+@Suite("docs/coding-agents/MCP.md says what works", .processes) struct AgentsPageTests {
   private let folder: TemporaryFolder
   private let moai: MoaiFlowProcess
 
@@ -77,7 +77,7 @@ import Testing
     let token = try #require(try moai("token", "create", "--role", "agent", "--as", "ann").lines.first)
     var (commands, urls) = (0, 0)
     let readme = try configurations(on: "README.md")
-    for (index, configuration) in try (readme + configurations(on: "docs/MCP.md")).enumerated() {
+    for (index, configuration) in try (readme + configurations(on: "docs/coding-agents/MCP.md")).enumerated() {
       guard let server = (configuration["mcpServers"] ?? configuration["servers"])?["swarm"] else { continue }
       let answer: String
       if let url = server["url"]?.stringValue {
@@ -118,7 +118,7 @@ import Testing
 
   @Test("the hooks print what was missed, and give back what is held")
   func hooks() throws {
-    let block = try #require(try text(of: "docs/MCP.md").firstMatch(of: /```sh\n(.*)\n(.*)\n```/))
+    let block = try #require(try text(of: "docs/coding-agents/MCP.md").firstMatch(of: /```sh\n(.*)\n(.*)\n```/))
     func run(_ command: Substring) throws -> String {
       try self.run(["bash", "-c", expanded(String(command))], elsewhere: true)
     }

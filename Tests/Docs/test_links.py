@@ -2,7 +2,7 @@
 
     Tools/pytest Tests/Docs/test_links.py
 
-DOCS_PAGE=docs/Tasks.md limits the run to one file. Tests/Released holds copies of old releases and is not checked.
+DOCS_PAGE=docs/work/Tasks.md limits the run to one file. Tests/Released holds copies of old releases and is not checked.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ ROOT = Path(__file__).resolve().parents[2]
 INLINE_LINK = re.compile(r"\]\(\s*<?([^\s)>]+)>?(?:\s+\"[^\"]*\")?\s*\)")
 OTHER_LINK = re.compile(r"(?:^ {0,3}\[[^\]^]+\]: +|\b(?:src|href)=\")([^\s\"]+)", re.MULTILINE)
 # Pages of the manual are capitalized or numbered. Tests use lower-case names for the files of imaginary projects.
-MANUAL_PATH = re.compile(r"(?<![\w/.-])(docs/(?:[a-z]+/)*(?!README)[A-Z0-9][\w-]*\.md(?:#[\w-]+)?)")
+MANUAL_PATH = re.compile(r"(?<![\w/.-])(docs/(?:[a-z-]+/)*(?!README)[A-Z0-9][\w-]*\.md(?:#[\w-]+)?)")
 
 
 def tracked() -> list[Path]:

@@ -1,4 +1,4 @@
-"""Follows the quickstart, docs/TutorialPrograms.md, in an empty folder. MOAI_FLOW names the binary.
+"""Follows the quickstart, docs/start/PythonQuickstart.md, in an empty folder. MOAI_FLOW names the binary.
 
 A Python block is saved under the name that the text before it gives. An `sh` block is run, and must print the `text`
 block after it, in which `…` matches anything.
@@ -43,7 +43,7 @@ class QuickstartTests(unittest.TestCase):
             timeout=TIMEOUT, check=False)
 
     def test_the_quickstart_prints_what_the_page_shows(self) -> None:
-        page = (ROOT / "docs/TutorialPrograms.md").read_text(encoding="utf-8")
+        page = (ROOT / "docs/start/PythonQuickstart.md").read_text(encoding="utf-8")
         installation, *steps = blocks = list(BLOCK.finditer(page))
         checked = len(blocks) + sum(block[3] is not None for block in blocks)
         self.assertEqual(2 * checked, page.count("```"), "a code block was skipped")

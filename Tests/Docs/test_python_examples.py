@@ -19,9 +19,10 @@ from real_hub import RealHub  # noqa: E402
 
 REFERENCE = "reference/Python.md"
 PAGES = [
-    REFERENCE, "Python.md", "reference/HTTP.md", "Install.md", "Hub.md", "Security.md", "Cluster.md", "Guarantees.md",
-    "Performance.md", "Dashboard.md", "ConflictResolution.md", "StateSynchronization.md", "Documents.md",
-    "Copies.md", "Offline.md", "TypedDocuments.md", "Schemas.md", "Transactions.md",
+    REFERENCE, "reference/Guarantees.md", "reference/HTTP.md", "reference/Performance.md", "start/Install.md",
+    "state/ConflictResolution.md", "state/Copies.md", "state/Merge.md", "state/Offline.md", "state/PlainKeys.md",
+    "state/Schemas.md", "state/Transactions.md", "state/TypedDocuments.md", "work/Workers.md",
+    "coding-agents/Dashboard.md", "operate/Cluster.md", "operate/Hub.md", "operate/Security.md",
 ]
 DOCUMENTED_ADDRESS = "http://127.0.0.1:8420"
 

@@ -1,4 +1,4 @@
-"""Checks the answers in docs/TutorialPrograms.md with concurrent writers."""
+"""Checks the answers in docs/start/PythonQuickstart.md with concurrent writers."""
 
 import asyncio
 import functools

@@ -2,8 +2,8 @@
 
     Tools/pytest Tests/Docs/test_transcripts.py
 
-DOCS_PAGE=docs/Tasks.md limits the run to one page. DOCS_UPDATE=1 writes changed output into the pages, except where the
-expected output has a `…` line or comes from the background. Review the result with `git diff`.
+DOCS_PAGE=docs/work/Tasks.md limits the run to one page. DOCS_UPDATE=1 writes changed output into the pages, except
+where the expected output has a `…` line or comes from the background. Review the result with `git diff`.
 
 A `console` block is a transcript. Lines that start with `$ ` are commands, and the lines below each are its expected
 stdout and stderr. All commands of a page run in order in one bash, in an empty folder (shown as /home/you/demo), with

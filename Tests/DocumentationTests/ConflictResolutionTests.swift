@@ -2,7 +2,7 @@ import MoaiCRDT
 import MoaiFlow
 import Testing
 
-/// The examples of docs/ConflictResolution.md, in page order.
+/// The examples of docs/state/ConflictResolution.md, in page order.
 @Suite struct ConflictResolutionTests: PageExamples {
   let scratch = ScratchFolder()
 

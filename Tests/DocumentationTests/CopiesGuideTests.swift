@@ -3,7 +3,7 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
-/// The examples of docs/Copies.md, in page order.
+/// The examples of docs/state/Copies.md, in page order.
 @Suite(.timeLimit(.minutes(15))) struct CopiesGuideTests: PageExamples {
   let scratch = ScratchFolder()
 

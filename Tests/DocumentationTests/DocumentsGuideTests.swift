@@ -3,7 +3,7 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
-/// The examples of docs/Documents.md, in page order.
+/// The examples of docs/state/Merge.md, in page order.
 @Suite struct DocumentsGuideTests: PageExamples {
   let scratch = ScratchFolder()
 

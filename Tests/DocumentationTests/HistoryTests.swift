@@ -3,7 +3,7 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
-/// The Swift example of docs/History.md, on the state that the page's first transcript creates.
+/// The Swift example of docs/state/History.md, on the state that the page's first transcript creates.
 @Suite struct HistoryTests: PageExamples {
   let scratch = ScratchFolder()
 

@@ -6,9 +6,9 @@ import Testing
   private let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
 
   @Test(arguments: [
-    "ConflictResolution.md", "Copies.md", "Documents.md", "History.md", "Offline.md", "reference/Replicas.md",
-    "StateSynchronization.md",
-    "Swift.md", "TutorialPrograms.md", "TypedDocuments.md", "Votes.md", "reference/Swift.md", "../README.md",
+    "start/PythonQuickstart.md", "start/SwiftQuickstart.md", "state/ConflictResolution.md", "state/Copies.md",
+    "state/History.md", "state/Merge.md", "state/Offline.md", "state/PlainKeys.md", "state/TypedDocuments.md",
+    "work/Votes.md", "reference/Replicas.md", "reference/Swift.md", "../README.md",
   ])
   func everySwiftBlockIsATestedExample(page: String) throws {
     var examples: Set<String> = []

@@ -2,7 +2,7 @@ import Foundation
 import MoaiFlow
 import Testing
 
-/// Checks the promises of docs/Swift.md with concurrent writers.
+/// Checks the promises of docs/start/SwiftQuickstart.md with concurrent writers.
 @Suite(.timeLimit(.minutes(15))) struct SwiftQuickstartPromiseTests {
   struct Message: Codable, Equatable, Identifiable {
     var id: String

@@ -2,7 +2,7 @@ import Foundation
 import MoaiFlowSQLite
 import Testing
 
-/// The examples of docs/Swift.md and README.md.
+/// The examples of docs/start/SwiftQuickstart.md and README.md.
 @Suite(.timeLimit(.minutes(15))) struct SwiftQuickstartTests: PageExamples {
   let scratch = ScratchFolder()
 

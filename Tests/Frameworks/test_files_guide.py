@@ -1,4 +1,4 @@
-"""Runs the examples of docs/AgentFiles.md, and checks the installation of its extras."""
+"""Runs the examples of docs/work/ShareFiles.md, and checks the installation of its extras."""
 
 import contextlib
 import io
@@ -18,7 +18,7 @@ DOCUMENTED_ADDRESS = "http://127.0.0.1:8420"
 class FilesGuideTests(HubTestCase):
     def program(self):
         """Returns the guide's blocks as one program for this test's swarm, and the output in their comments."""
-        page = (ROOT / "docs" / "AgentFiles.md").read_text(encoding="utf-8")
+        page = (ROOT / "docs/work/ShareFiles.md").read_text(encoding="utf-8")
         source = "".join(re.findall(r"^```python\n(.*?)^```", page, re.MULTILINE | re.DOTALL))
         # An example that relied on the default address would reach the developer's own hub.
         self.assertEqual(set(re.findall(r"Hub\((.*?)\)", source)), {f'"{DOCUMENTED_ADDRESS}"'})

@@ -29,7 +29,7 @@ class GuideTests(HubTestCase):
         return result.stdout.splitlines()
 
     def check_guide(self, python, **options):
-        page = (ROOT / "docs" / "Frameworks.md").read_text(encoding="utf-8")
+        page = (ROOT / "docs/work/Frameworks.md").read_text(encoding="utf-8")
         blocks = re.findall(r"^```python\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
         self.assertEqual(len(blocks), 2)
         for block in blocks:

@@ -1,6 +1,6 @@
 """Counts the edits that survive when several agents change one file.
 
-`Tools/pytest -s Tests/Frameworks/test_lost_edits.py -k figures` prints the table of docs/AgentFiles.md.
+`Tools/pytest -s Tests/Frameworks/test_lost_edits.py -k figures` prints the table of docs/work/ShareFiles.md.
 """
 
 import multiprocessing

@@ -1,4 +1,4 @@
-"""Signed tokens from PyJWT, at a real hub (docs/Security.md)."""
+"""Signed tokens from PyJWT, at a real hub (docs/operate/Security.md)."""
 
 import contextlib
 import json

@@ -7,7 +7,7 @@ import Testing
 
 @testable import ProcessTestSupport
 
-/// The proxies of `docs/Security.md`, each as the page configures it but for names, certificates and ports.
+/// The proxies of `docs/operate/Security.md`, each as the page configures it but for names, certificates and ports.
 @Suite(
   "a hub behind a proxy", .processes, .serialized,
   .enabled(if: Proxy.program("caddy") != nil && Proxy.program("nginx") != nil, "caddy or nginx was not found"))
@@ -163,8 +163,8 @@ private final class Proxy {
 
   /// The block that the page prints.
   private static func configuration(of kind: ProxyTests.Kind) throws -> String {
-    let page = try String(contentsOfFile: repository + "/docs/Security.md", encoding: .utf8)
-    let start = try #require(page.range(of: "```\(kind.rawValue)\n"), "docs/Security.md has no \(kind)")
+    let page = try String(contentsOfFile: repository + "/docs/operate/Security.md", encoding: .utf8)
+    let start = try #require(page.range(of: "```\(kind.rawValue)\n"), "docs/operate/Security.md has no \(kind)")
     let end = try #require(page.range(of: "```", range: start.upperBound..<page.endIndex))
     return String(page[start.upperBound..<end.lowerBound])
   }

@@ -1,4 +1,4 @@
-"""The examples of docs/ConflictResolution.md and docs/StateSynchronization.md, in Python."""
+"""The examples of docs/state/ConflictResolution.md and docs/state/PlainKeys.md, in Python."""
 
 from datetime import datetime, timedelta, timezone
 

@@ -1,5 +1,5 @@
-"""Behind real proxies, as docs/Security.md asks for them: what nginx and Caddy do to a client when the hub restarts,
-below a path, and with a certificate. `Tools/test-programs.sh` brings both programs."""
+"""Behind real proxies, as docs/operate/Security.md asks for them: what nginx and Caddy do to a client when the hub
+restarts, below a path, and with a certificate. `Tools/test-programs.sh` brings both programs."""
 
 import os
 import shutil

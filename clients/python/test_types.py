@@ -84,7 +84,7 @@ def test_mypy_reports_each_mistake_and_nothing_else(tmp_path):
     for name, choice in [("right", r"\1"), ("wrong", r"\2")]:
         lines = ["    " + re.sub(r"<(.*)\|(.*)>", choice, case) for case in CASES]
         (tmp_path / f"{name}.py").write_text(SETUP + "\n".join(lines))
-    for name, page in [("guide", "docs/Python.md"), ("reference", "docs/reference/Python.md")]:
+    for name, page in [("guide", "docs/work/Workers.md"), ("reference", "docs/reference/Python.md")]:
         blocks = re.findall(r"```python\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)
         (tmp_path / f"{name}.py").write_text("".join(blocks))
     # Like an installed package, one on the PYTHONPATH gives its types and is not checked itself.

@@ -16,7 +16,7 @@ extension ResolutionState {
     .record("custom", [.text("strategy").required, .list("inputs", of: ["type": "object"]).required]),
   ]
 
-  /// `docs/ConflictResolution.md` describes the forms. Each is an object with one field, which names the strategy.
+  /// `docs/state/ConflictResolution.md` describes the forms. Each is an object whose one field names the strategy.
   var json: StateObject {
     switch self {
     case .vector(let state): ["vector": state.json]

@@ -1,4 +1,4 @@
-/// The runner's fixed limits. docs/Runner.md lists the main ones for users.
+/// The runner's fixed limits. docs/runner/RunAPlan.md lists the main ones for users.
 package enum RunnerLimits {
   /// `git merge-tree --write-tree` first appeared in this version.
   package static let gitVersion = [2, 38]

@@ -1,4 +1,4 @@
-/// The format of a plan file (`docs/Plans.md`).
+/// The format of a plan file (`docs/coding-agents/Plans.md`).
 package enum PlanDialect: String, Sendable {
   case checklist = "Markdown checklist"
   case list = "Markdown list"

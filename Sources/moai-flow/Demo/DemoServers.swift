@@ -4,7 +4,7 @@ import MoaiFlowWorkspace
 
 /// Three servers of NATS JetStream on free ports of this machine, which keep each entry together.
 final class DemoServers {
-  /// By which the hubs sign in, as docs/Cluster.md has it.
+  /// By which the hubs sign in, as docs/operate/Cluster.md has it.
   static let environment = ["MOAI_FLOW_NATS_USER": "hub", "MOAI_FLOW_NATS_PASSWORD": "demo"]
 
   private let program: String

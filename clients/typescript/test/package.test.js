@@ -14,13 +14,13 @@ import {RealHub} from "./support/real-hub.js";
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const DOCUMENTED_ADDRESS = "http://127.0.0.1:8420";
 const PAGES = {
-  guide: "docs/TypeScript.md",
-  resolution: "docs/ConflictResolution.md",
-  synchronization: "docs/StateSynchronization.md",
-  copies: "docs/Copies.md",
-  offline: "docs/Offline.md",
-  documents: "docs/Documents.md",
-  typed: "docs/TypedDocuments.md",
+  guide: "docs/start/TypeScriptQuickstart.md",
+  resolution: "docs/state/ConflictResolution.md",
+  synchronization: "docs/state/PlainKeys.md",
+  copies: "docs/state/Copies.md",
+  offline: "docs/state/Offline.md",
+  documents: "docs/state/Merge.md",
+  typed: "docs/state/TypedDocuments.md",
   readme: "clients/typescript/README.md"
 };
 
