@@ -2,7 +2,7 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
-/// The examples of a first full sync in docs/state/PlainKeys.md, and of a resolved vote in docs/work/Votes.md.
+/// The examples of a first full sync in docs/state/Sync.md, and of a resolved vote in docs/work/Votes.md.
 @Suite(.timeLimit(.minutes(15))) struct FirstSyncGuideTests: PageExamples {
   let scratch = ScratchFolder()
 

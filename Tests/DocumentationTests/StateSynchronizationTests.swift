@@ -4,7 +4,7 @@ import MoaiFlowSQLite
 import Synchronization
 import Testing
 
-/// The examples of docs/state/PlainKeys.md and docs/reference/Swift.md that synchronize state.
+/// The examples of docs/state/PlainKeys.md and docs/state/Sync.md, which docs/reference/Swift.md continues.
 @Suite(.timeLimit(.minutes(15))) struct StateSynchronizationTests: PageExamples {
   let scratch = ScratchFolder()
 

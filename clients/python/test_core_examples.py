@@ -1,4 +1,4 @@
-"""The examples of docs/state/ConflictResolution.md and docs/state/PlainKeys.md, in Python."""
+"""The examples of docs/state/ConflictResolution.md, docs/state/PlainKeys.md and docs/state/Sync.md, in Python."""
 
 from datetime import datetime, timedelta, timezone
 

@@ -1,4 +1,4 @@
-// Includes the examples of ConflictResolution.md and StateSynchronization.md.
+// Includes the examples of ConflictResolution.md, PlainKeys.md and Sync.md.
 
 import assert from "node:assert/strict";
 import {readdir, readFile} from "node:fs/promises";

@@ -16,11 +16,13 @@ const DOCUMENTED_ADDRESS = "http://127.0.0.1:8420";
 const PAGES = {
   guide: "docs/start/TypeScriptQuickstart.md",
   resolution: "docs/state/ConflictResolution.md",
-  synchronization: "docs/state/PlainKeys.md",
+  plain: "docs/state/PlainKeys.md",
+  synchronization: "docs/state/Sync.md",
   copies: "docs/state/Copies.md",
   offline: "docs/state/Offline.md",
   documents: "docs/state/Merge.md",
   typed: "docs/state/TypedDocuments.md",
+  workers: "docs/work/Workers.md",
   readme: "clients/typescript/README.md"
 };
 
