@@ -3,7 +3,7 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
-/// The examples of docs/state/Merge.md, in page order.
+/// The examples of docs/state/Merge.md in page order, and of `update` in docs/reference/OlderReleases.md.
 @Suite struct DocumentsGuideTests: PageExamples {
   let scratch = ScratchFolder()
 

@@ -3,7 +3,7 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
-/// The examples of docs/state/Offline.md and docs/reference/Replicas.md, in page order.
+/// The examples of docs/state/Offline.md and docs/reference/OlderReleases.md, in page order.
 @Suite struct OfflineTests: PageExamples {
   let scratch = ScratchFolder()
 

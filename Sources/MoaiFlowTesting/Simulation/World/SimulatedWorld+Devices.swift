@@ -64,7 +64,7 @@ extension SimulatedWorld {
   }
 
   /// What a restore has forgotten cannot tell copies of a replica what they have sent together, so people go on with one of them
-  /// (docs/reference/Replicas.md).
+  /// (docs/reference/OlderReleases.md).
   func keepOneOfEachCopy() async {
     for (index, device) in devices.enumerated()
     where devices[..<index].contains(where: { !$0.ids.isDisjoint(with: device.ids) }) {
