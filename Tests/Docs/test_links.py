@@ -93,6 +93,16 @@ class LinkTests(unittest.TestCase):
             for file in tracked() if file != ROOT / "CHANGELOG.md"
             for line, path in matches(MANUAL_PATH, file.read_text(encoding="utf-8", errors="replace")))
 
+    def test_an_index_lists_each_section_and_each_page(self) -> None:
+        docs = ROOT / "docs"
+        sections = [path for path in docs.iterdir() if path.is_dir() and path.name not in ("changelog", "internals")]
+        contents = {docs: [section / "README.md" for section in sections]}
+        contents |= {section: list(section.glob("*.md")) for section in sections}
+        for folder, pages in contents.items():
+            index = folder / "README.md"
+            listed = {folder / link for _, link in relative_links(index.read_text(encoding="utf-8"))}
+            self.assertEqual(set(pages) - listed - {index}, set(), f"add these pages to {index}")
+
     def test_links_are_found_in_prose_but_not_in_code(self) -> None:
         text = "[a](A.md#b) `[c](C.md)` [`d`](D.md)\n```\n[e](E.md)\n```\n[f](https://example.org)\n[g]: G.md"
         self.assertEqual(relative_links(text), [(1, "A.md#b"), (1, "D.md"), (6, "G.md")])
