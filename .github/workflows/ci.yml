@@ -29,6 +29,8 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+          # The tests read the clients of earlier releases from the history.
+          fetch-depth: 0
       - uses: actions/setup-node@v7
         with:
           node-version: 22
@@ -56,6 +58,8 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+          # The tests read the clients of earlier releases from the history.
+          fetch-depth: 0
       - uses: actions/setup-python@v7
         with:
           python-version: "3.13"

@@ -10,12 +10,16 @@ import pathlib
 import pytest
 from nats_servers import PROGRAM, Servers
 from nested_tests import run_nested, run_released
+from releases import RELEASES, extract_python_client
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
 HERE = pathlib.Path(__file__).resolve().parent
-RELEASED = sorted(HERE.parent.glob("Released/*/test_moaiflow.py"))
-NOW = [HERE.parents[1] / f"clients/python/test_{name}.py" for name in ("moaiflow", "mail_and_votes", "tasks")]
+CLIENT = HERE.parents[1] / "clients/python"
+CURRENT = "python"
+CASES = [
+    *((release, "test_moaiflow") for release in RELEASES),
+    *((CURRENT, f"test_{name}") for name in ("moaiflow", "mail_and_votes", "tasks"))]
 # More than there are tests in one file.
 ACCOUNTS = "".join(
     f"A{number} {{ jetstream: enabled, users: [ {{ user: hub{number}, password: secret }} ] }}\n"
@@ -23,16 +27,17 @@ ACCOUNTS = "".join(
 
 
 @pytest.mark.skipif(not PROGRAM, reason="SKIPPED: there is no nats-server")
-@pytest.mark.parametrize("file", [*RELEASED, *NOW], ids=lambda file: f"{file.parent.name}/{file.stem}")
-def test_a_client_notices_no_difference(file, tmp_path, capfd):
+@pytest.mark.parametrize(("release", "module"), CASES, ids=map("/".join, CASES))
+def test_a_client_notices_no_difference(release, module, tmp_path, capfd):
+    client = CLIENT if release == CURRENT else extract_python_client(release, tmp_path)
     taken = tmp_path / "accounts"
     taken.write_text("0")
     program = os.path.abspath(os.environ["MOAI_FLOW"])
     with contextlib.closing(Servers(accounts=f"accounts {{\n{ACCOUNTS}}}")) as servers:
         variables = {
             "MOAI_FLOW": str(HERE / "hub_on_nats.py"), "REAL": program, "ENGINE": servers.url, "ACCOUNTS": str(taken)}
-        if file in RELEASED:
-            run_released(file, capfd, **variables)
+        if release == CURRENT:
+            run_nested("-m", "unittest", "-v", module, folder=client, **variables)
         else:
-            run_nested("-m", "unittest", "-v", file.stem, folder=file.parent, **variables)
+            run_released(client / f"{module}.py", capfd, **variables)
     assert int(taken.read_text()) > 0, "no hub was started"

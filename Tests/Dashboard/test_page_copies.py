@@ -5,15 +5,15 @@ import json
 import os
 import subprocess
 import sys
+import tempfile
 import urllib.request
-from pathlib import Path
 from typing import Any
 
 import pytest
 from page_browser import HOSTILE, HOSTILE_LINE, PageTestCase
 from real_hub import eventually
+from releases import extract_python_client
 
-RELEASED = Path(__file__).parents[1] / "Released/66b4355b"
 STREAM = "00000000000000aa"
 REMEDY = " Use a document, so that concurrent edits are merged or kept for review."
 
@@ -146,7 +146,9 @@ class LostEditTests(CopyTestCase):
                 swarm.join("ben").state.put("plan", "owner", "ben")
                 draft.value["owner"] = "cat"
             """
-        subprocess.run([sys.executable, "-Bc", script, self.url], cwd=RELEASED, check=True, timeout=60)
+        with tempfile.TemporaryDirectory() as folder:
+            client = extract_python_client("66b4355b", folder)
+            subprocess.run([sys.executable, "-Bc", script, self.url], cwd=client, check=True, timeout=60)
         self.shows("cat's edit of plan overwrote a concurrent write by ben" + REMEDY)
         self.go("history?agent=cat")
         self.shows('cat wrote plan: owner = "cat" · Conflict')

@@ -1,18 +1,14 @@
 """Rule 5.9: full syncs on one hub, with copies that fail and with copies of a released client."""
 
 import contextlib
-import importlib.util
 import json
-import sys
 import unittest
 import urllib.request
-from pathlib import Path
 
 from copy_syncs import LONG_MS, CopySyncs, agreement, url_of
 from moaiflow import HubError
 from real_hub import RealHub
-
-RELEASED_CLIENT = Path(__file__).resolve().parents[1] / "Released" / "66b4355b" / "moaiflow.py"
+from releases import import_python_client
 
 
 class OneHub(CopySyncs, unittest.TestCase):
@@ -37,9 +33,7 @@ class ReleasedClient(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        spec = importlib.util.spec_from_file_location("moaiflow_0_4_0", RELEASED_CLIENT)
-        cls.released = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
-        spec.loader.exec_module(cls.released)
+        cls.released = import_python_client("66b4355b")
 
     def setUp(self):
         self.hub = RealHub()

@@ -1,22 +1,16 @@
 """A client of release 0.5.0, which knows no text steps, edits and watches beside current copies."""
 
-import importlib.util
-import sys
-from pathlib import Path
-
 from real_hub import SharedHubTests, together
+from releases import import_python_client
 
-RELEASED_CLIENT = Path(__file__).resolve().parents[1] / "Released" / "9dea53e0" / "moaiflow.py"
 ROUNDS = 40
 
 
 class ReleasedCopies(SharedHubTests):
     @classmethod
     def setUpClass(cls):
+        cls.released = import_python_client("9dea53e0")
         super().setUpClass()
-        spec = importlib.util.spec_from_file_location("moaiflow_0_5_0", RELEASED_CLIENT)
-        cls.released = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
-        spec.loader.exec_module(cls.released)
 
     def test_both_see_the_same_steps_and_text(self):
         self.edit_together()

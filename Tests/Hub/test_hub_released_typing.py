@@ -1,12 +1,12 @@
 """Clients of 0.6.0 do not know that a step can be contested."""
 
 import contextlib
-import importlib.util
 import sys
 from pathlib import Path
 
 import pytest
 from real_hub import RealHub, eventually
+from releases import import_python_client
 
 TESTS = Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(TESTS / "Scenarios"))
@@ -15,9 +15,7 @@ from fault_proxy import FaultProxy  # noqa: E402
 
 
 def test_two_retyped_digits_do_not_become_a_number():
-    spec = importlib.util.spec_from_file_location("moaiflow_0_6_0", TESTS / "Released" / "18c58109" / "moaiflow.py")
-    released = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(released)
+    released = import_python_client("18c58109")
     with contextlib.ExitStack() as stack:
         hub = stack.enter_context(contextlib.closing(RealHub(holds_time=True)))
         proxy = stack.enter_context(contextlib.closing(FaultProxy(hub.port)))

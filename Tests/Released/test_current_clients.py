@@ -4,7 +4,6 @@ A test extracts the release from the git history, and replaces the sources of it
 Most client tests are the same in several releases. Unless the run is thorough, only the latest of those runs them.
 """
 
-import fnmatch
 import os
 import re
 import shutil
@@ -15,14 +14,13 @@ from xml.etree import ElementTree
 
 import pytest
 from real_hub import RealHub
+from releases import COMMITS, RELEASES, TYPESCRIPT_TESTS, extract, git, releases_with
 from sampling import IS_THOROUGH
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-# A sample's folder is named after its commit. test_released_clients.py covers 0.2.0, which is not.
-RELEASES = sorted({path.parent.name for path in HERE.glob("*/test_moaiflow.py")} - {"0.2.0"})
 
 PYTHON_PARTS = {
     "blocking": ["clients/python/test_*.py"],
@@ -30,7 +28,6 @@ PYTHON_PARTS = {
     "frameworks": ["Tests/Clients/test_langgraph.py", "Tests/Frameworks/test_*.py"],
     "guides": ["Tests/Docs/test_python_examples.py", "Tests/Docs/test_program_tutorial.py"],
 }
-TYPESCRIPT_TESTS = "clients/typescript/test/*.test.js"
 # These files check the release's own packaging, generated files and protocol, or only repeat other files with another
 # client.
 NOT_PROGRAMS = {
@@ -70,23 +67,14 @@ def pytest_collection_modifyitems(items):
 """
 
 
-def git(*arguments):
-    return subprocess.run(["git", "-C", ROOT, *arguments], capture_output=True, check=False)
-
-
-def releases_with(*patterns):
-    """A release that is missing from the history stays in the list, so that its test is reported as skipped."""
-    def applies(release):
-        listing = git("ls-tree", "-r", "--name-only", release)
-        paths = listing.stdout.decode().splitlines()
-        return listing.returncode or any(fnmatch.filter(paths, pattern) for pattern in patterns)
-
-    return [release for release in RELEASES if applies(release)]
+def by_commit(releases):
+    """Leaves out 0.2.0, whose tests test_released_clients.py runs with the current client."""
+    return [release for release in releases if release not in COMMITS]
 
 
 def later_tests(release, patterns):
     """The text of the matching files in all later releases. Empty in a thorough run."""
-    later = [name for name in RELEASES if name != release and is_ancestor(release, name)]
+    later = [name for name in by_commit(RELEASES) if name != release and is_ancestor(release, name)]
     if IS_THOROUGH or not later:
         return ""
     excluded = [f":!*/{name}" for name in NOT_PROGRAMS]
@@ -99,10 +87,7 @@ def is_ancestor(earlier, later):
 
 @pytest.fixture
 def checkout(release, tmp_path):
-    archive = git("archive", release)
-    if archive.returncode:
-        pytest.skip(f"the git history does not have the release {release}; run 'git fetch --unshallow'")
-    subprocess.run(["tar", "-x", "-C", tmp_path], input=archive.stdout, check=True)
+    extract(release, tmp_path)
     for name in CURRENT_SOURCES:
         if (ROOT / name).is_dir():
             shutil.rmtree(tmp_path / name, ignore_errors=True)
@@ -165,7 +150,7 @@ def check_report(report, done, expected):
 @pytest.mark.parametrize(
     ("release", "part"),
     # In this order, the long parts of the latest release go to different shares.
-    sorted((release, part) for part, patterns in PYTHON_PARTS.items() for release in releases_with(*patterns)))
+    sorted((release, part) for part, files in PYTHON_PARTS.items() for release in by_commit(releases_with(*files))))
 @pytest.mark.lengthy
 @pytest.mark.sampled
 def test_python(release, part, checkout, capfd):
@@ -195,7 +180,7 @@ def test_python(release, part, checkout, capfd):
     check_report(report, done, expected)
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", by_commit(RELEASES))
 def test_python_examples(release, checkout):
     hub = RealHub()
     try:
@@ -206,7 +191,7 @@ def test_python_examples(release, checkout):
         hub.close()
 
 
-@pytest.mark.parametrize("release", releases_with(TYPESCRIPT_TESTS))
+@pytest.mark.parametrize("release", by_commit(releases_with(TYPESCRIPT_TESTS)))
 @pytest.mark.lengthy
 @pytest.mark.sampled
 def test_typescript(release, checkout):

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 from python_api import KNOWN_MODULES
+from releases import extract, releases_with
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 PYTHON_CLIENT = ROOT / "clients/python/src"
-TYPESCRIPT_RELEASES = sorted(path.parent.name for path in HERE.glob("*/typescript"))
 # Repairing one of these would break the next release's programs. The changelog lists them.
 TYPESCRIPT_BREAKS = {
     "66b4355b": {"SyncReport (built)"},
@@ -72,11 +72,12 @@ def typescript_errors(released, current):
     return json.loads(subprocess.check_output([node, HERE / "typescript-api.cjs", compiler, released, current]))
 
 
-@pytest.mark.parametrize("release", TYPESCRIPT_RELEASES)
+@pytest.mark.parametrize("release", releases_with("clients/typescript/tsconfig.json"))
 def test_released_typescript_declarations_still_hold(release, typescript_client, tmp_path):
-    project = HERE / release / "typescript"
-    subprocess.run(["tsc", "--project", project, "--emitDeclarationOnly", "--outDir", tmp_path], check=True)
-    errors = typescript_errors(tmp_path, typescript_client)
+    project = extract(release, tmp_path, "clients/typescript")
+    declarations = tmp_path / "declarations"
+    subprocess.run(["tsc", "--project", project, "--emitDeclarationOnly", "--outDir", declarations], check=True)
+    errors = typescript_errors(declarations, typescript_client)
     assert errors.keys() == TYPESCRIPT_BREAKS.get(release, set()), json.dumps(errors, indent=2)
 
 
