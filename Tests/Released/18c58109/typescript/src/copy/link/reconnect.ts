@@ -1,5 +1,0 @@
-/** Why the client itself gives up a stream that still works. */
-export class Reconnect extends Error {}
-
-/** The stream has ended because of a tab, and not because of the hub or the network. */
-export class Handover extends Error {}

@@ -1,2 +1,0 @@
-/** Why the client itself gives up a stream that still works. */
-export class Reconnect extends Error {}

@@ -1,9 +1,0 @@
-import type {Routes} from "./generated/routes.js";
-import type {WriteOptions} from "./options.js";
-
-/** The options of a method that writes: the route's body, without the fields that the method fills in itself. */
-export type Fields<R extends keyof Routes, Filled extends string = never> =
-    Routes[R] extends {body: infer Body} ? Omit<Body, "agentId"|Filled>&WriteOptions : never;
-
-/** The hub's response to a route. */
-export type Result<R extends keyof Routes> = Routes[R]["response"];
