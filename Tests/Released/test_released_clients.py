@@ -37,7 +37,7 @@ NOT_HUB_TESTS = {"copy-vectors.test.js", "json.test.js", "package.test.js", "tra
 # Node 20 has no --test-skip-pattern, and it runs every test if the pattern matches their parent, "<root>".
 TYPESCRIPT_SELECTION = f"--test-name-pattern=^(?!(<root>|{'|'.join(OUTDATED_TYPESCRIPT_TESTS)})$)"
 # Every `make test` runs the client of the latest release. The others are in the shares.
-QUICK_RELEASES = ("18c58109",)
+QUICK_RELEASES = ("de6dcbf1",)
 
 
 def for_each(releases):

@@ -108,3 +108,7 @@ class Release030SetupTests(ReleasedSetupTests):
     def setUp(self):
         super().setUp()
         (self.shop / ".moai-flow").symlink_to(self.data)
+
+
+class Release070SetupTests(Release030SetupTests):
+    files = read_json(RELEASED / "de6dcbf1/init.json")
