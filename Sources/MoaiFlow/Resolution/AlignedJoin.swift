@@ -13,7 +13,10 @@ enum AlignedJoin {
   /// The largest matrix, 512 KiB: one clock can be long and the other versions many without any being alike.
   private static let maxNumbers = 1 << 16
 
-  /// Nil where a version carries joined writes or has no clock, or the agents differ, or there is too much to copy.
+  /// Each version is compared with each concurrent one, so ``VectorJoin`` is faster for more than this many.
+  private static let maxConcurrent = 128
+
+  /// Nil if a version carries joined writes or has no clock, if the agents differ, or if a limit is exceeded.
   init?(_ versions: [StateVersion]) {
     guard let agents = versions[0].vectorClock?.entries, !agents.isEmpty else { return nil }
     let width = agents.count
@@ -24,7 +27,7 @@ enum AlignedJoin {
         let matrix = UnsafeMutableBufferPointer(rebasing: numbers[width...])
         guard AlignedJoin.copy(versions, agents: agents, into: matrix) else { return nil }
         let rows = Rows(numbers: UnsafeBufferPointer(matrix), width: width)
-        let count = AlignedJoin.keepUndominated(versions, rows, in: kept)
+        guard let count = AlignedJoin.keepUndominated(versions, rows, in: kept) else { return nil }
         guard count > 1 else { return .one(kept[0]) }
         let indices = UnsafeMutableBufferPointer(rebasing: kept[..<count])
         AlignedJoin.sortDescending(indices, versions)
@@ -63,10 +66,11 @@ enum AlignedJoin {
     }
   }
 
-  /// Writes the indices of the undominated rows to the front of `kept` and returns how many they are.
+  /// Writes the indices of the undominated rows to the front of `kept` and returns their number, or nil if there
+  /// are too many.
   private static func keepUndominated(
     _ versions: [StateVersion], _ rows: Rows, in kept: UnsafeMutableBufferPointer<Int>
-  ) -> Int {
+  ) -> Int? {
     var count = 0
     next: for candidate in versions.indices {
       var place = 0
@@ -86,6 +90,7 @@ enum AlignedJoin {
           continue next
         }
       }
+      guard count < maxConcurrent else { return nil }
       kept.initializeElement(at: count, to: candidate)
       count += 1
     }

@@ -22,17 +22,13 @@ extension ConflictResolver {
 
   /// The undominated writes of all versions. A version that carries writes stands for those, any other for its own.
   func vectorJoin(of versions: [StateVersion]) -> VectorJoin {
-    var join = VectorJoin(reservingCapacity: versions.count)
-    for index in versions.indices {
-      if case .vector(let state) = versions[index].crdtState {
-        for element in state.elements { join.insert(element, source: nil) { _ in false } }
-      } else {
-        join.insert(versions[index].write, source: index) {
-          StateVersion.restOrder(versions[index], versions[$0]) > 0
-        }
+    let writes = versions.indices.flatMap { index -> [VectorJoin.Candidate] in
+      guard case .vector(let state) = versions[index].crdtState else {
+        return [.init(element: versions[index].write, source: index)]
       }
+      return state.elements.map { .init(element: $0, source: nil) }
     }
-    return join
+    return VectorJoin(writes) { StateVersion.restOrder(versions[$0], versions[$1]) > 0 }
   }
 
   /// The greatest input, by the order of rule §3.4, whose carried state fits; of equal ones the first.

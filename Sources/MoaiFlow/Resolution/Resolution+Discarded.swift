@@ -41,13 +41,18 @@ extension Resolution {
   }
 
   private var dominated: [Discarded] {
-    let kept =
+    struct Write: Hashable {
+      let clock: VectorClock<UTF8String>
+      let value: StateValue
+    }
+    let elements =
       if case .vector(let state) = resolved.crdtState { state.elements } else { [resolved.write] }
+    let kept = Set(elements.map { Write(clock: $0.clock, value: $0.value) })
     let writes = inputs.flatMap { input -> [VectorState.Element] in
       if case .vector(let state) = input.crdtState { state.elements } else { [input.write] }
     }
     return unique(
-      writes.lazy.filter { write in !kept.contains { $0.clock == write.clock && $0.value == write.value } }.map {
+      writes.lazy.filter { !kept.contains(Write(clock: $0.clock, value: $0.value)) }.map {
         Discarded(agent: $0.agent, version: $0.version, rule: "vector_clock")
       })
   }

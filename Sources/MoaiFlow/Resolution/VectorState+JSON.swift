@@ -9,7 +9,6 @@ extension VectorState {
     guard case .array(let values) = json, values.count >= 2 else {
       throw StateVersionError(field, "must be an array of at least two writes")
     }
-    var join = VectorJoin(reservingCapacity: values.count)
     var elements: [Element] = []
     for (index, value) in values.enumerated() {
       let element = try Element(json: value, at: field.appending(index), limits: limits)
@@ -17,9 +16,8 @@ extension VectorState {
         throw StateVersionError(field.appending(index), "must be older than the write before it")
       }
       elements.append(element)
-      join.insert(element, source: nil) { _ in false }
     }
-    guard join.candidates.count == elements.count else {
+    guard VectorJoin(elements.map { .init(element: $0, source: nil) }).candidates.count == elements.count else {
       throw StateVersionError(field, "cannot contain a write that is superseded by another write in the list")
     }
     self.init(concurrent: elements)

@@ -22,9 +22,9 @@ public struct VectorState: Hashable, Sendable {
   /// Those that are not shown.
   public var siblings: ArraySlice<Element> { elements.dropFirst() }
 
-  /// The join of the elements' clocks. O(entries).
+  /// The highest number of each agent in the elements' clocks.
   public var clock: VectorClock<UTF8String> {
-    siblings.reduce(into: elements[0].clock) { $0.merge($1.clock) }
+    VectorClock(elements.lazy.flatMap(\.clock.entries).map { ($0.id, $0.number) })
   }
 
   /// For elements that are known to be concurrent.
@@ -67,58 +67,4 @@ extension VectorState.Element {
     if agents != 0 { return agents }
     return left.version == right.version ? 0 : left.version < right.version ? -1 : 1
   }
-}
-
-/// The join under construction: every element with the input that brought it.
-struct VectorJoin {
-  struct Candidate {
-    var element: VectorState.Element
-    /// The index of an input whose own write this is; nil where it came out of an input's state.
-    var source: Int?
-  }
-
-  private(set) var candidates: [Candidate] = []
-
-  init(reservingCapacity capacity: Int) {
-    candidates.reserveCapacity(capacity)
-  }
-
-  /// Joins one write. O(candidates), and a comparison of two concurrent clocks stops early.
-  ///
-  /// - Parameter isPreferred: whether this input is to be returned rather than the one at the given index, where both
-  ///   made the same write.
-  mutating func insert(_ element: VectorState.Element, source: Int?, isPreferred: (Int) -> Bool) {
-    var index = 0
-    while index < candidates.count {
-      switch element.clock.compare(to: candidates[index].element.clock) {
-      case .before: return
-      case .concurrent: index += 1
-      case .after:
-        // An antichain: whatever is before the new one cannot stand beside anything that is after it.
-        candidates.swapAt(index, candidates.count - 1)
-        candidates.removeLast()
-      case .equal:
-        if candidates[index].element.value == element.value {
-          merge(element, source: source, into: &candidates[index], isPreferred: isPreferred)
-          return
-        }
-        index += 1
-      }
-    }
-    candidates.append(Candidate(element: element, source: source))
-  }
-
-  private func merge(
-    _ element: VectorState.Element, source: Int?, into candidate: inout Candidate, isPreferred: (Int) -> Bool
-  ) {
-    let order = VectorState.Element.stampOrder(element, candidate.element)
-    if order > 0 {
-      candidate = Candidate(element: element, source: source)
-    } else if order == 0, let source {
-      if let present = candidate.source, !isPreferred(present) { return }
-      candidate.source = source
-    }
-  }
-
-  var elements: [VectorState.Element] { candidates.map(\.element) }
 }

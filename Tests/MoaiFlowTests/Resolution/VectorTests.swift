@@ -1,8 +1,27 @@
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowTesting
 import Testing
 
 @Suite struct VectorTests {
+  @Test("§3.6 of many versions, exactly those stay that no other has seen", arguments: sample(UInt64(1)...24))
+  func manyVersions(seed: UInt64) throws {
+    var random = SplitMix64(seed: seed)
+    let agents: [UTF8String] = (0..<[2, 3, 6, 12][Int(seed % 4)]).map { UTF8String("a\($0)") }
+    // Without zeros, all clocks name the same agents.
+    let numbers = (seed % 8 < 4 ? 0 : 1)...UInt64(5)
+    let versions = try (0..<200).map { index in
+      var clock = Dictionary(uniqueKeysWithValues: agents.map { ($0, UInt64.random(in: numbers, using: &random)) })
+      let agent = agents[index % agents.count]
+      clock[agent] = max(1, clock[agent] ?? 0)
+      return try version(StateValue(index), by: agent, at: Int64(index), clock: clock)
+    }
+    let clocks = versions.compactMap(\.vectorClock)
+    let expected = zip(versions, clocks).filter { _, clock in !clocks.contains { clock.compare(to: $0) == .before } }
+    let resolved = try resolve(.vector, versions)
+    #expect([resolved.value] + resolved.siblings.map(\.value) == expected.reversed().map(\.0.value))
+  }
+
   @Test("§3.6 a write that has seen the others replaces them")
   func causalityDecidesBeforeTime() throws {
     let base = try version("base", by: "a", 1, at: 100, clock: ["a": 1])
