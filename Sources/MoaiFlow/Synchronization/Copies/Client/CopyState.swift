@@ -168,11 +168,12 @@ package struct CopyState: Sendable {
     var rejected: [CopyValue.Edit] = []
     do throws(DocumentPatch.Mismatch) {
       if !update.parts.isEmpty {
-        var next = value
+        // If a later part does not fit, the earlier ones must have no effect.
+        var reached = value.confirmed
+        for part in update.parts where update.parts.count > 1 { reached = try part.patch.applied(to: reached) }
         for part in update.parts {
-          rejected += try next.confirm(part.patch, isReset: false, decided: part.decided ?? 0, rejecting: numbers)
+          rejected += try value.confirm(part.patch, isReset: false, decided: part.decided ?? 0, rejecting: numbers)
         }
-        value = next
       }
       rejected += try value.confirm(
         update.parts.isEmpty ? update.patch : [], isReset: update.isReset, decided: decided, rejecting: numbers)

@@ -4,33 +4,49 @@ import MoaiCRDT
 extension CopyValue {
   /// The confirmed value with the previews, and with the parts of `shown` that edits without a preview hold.
   mutating func valueWithPreviews(keeping shown: StateValue?) -> StateValue? {
-    var value = confirmed
-    if let all = try? pending.flatMap({ $0.preview ?? [] }).combiningRuns.applied(to: confirmed) {
-      value = all
-    } else {
-      for index in pending.indices {
-        guard let preview = pending[index].preview else { continue }
-        if !keptPaths.overlaps(pending[index].paths), let next = try? preview.applied(to: value) {
-          value = next
-        } else {
-          pending[index].preview = nil
-          keptPaths.insert(pending[index].paths)
-        }
-      }
-    }
+    var value = if let previewed { previewed.value } else { applyPreviews() }
+    previewed = .value(value)
     for path in keptPaths.paths { StateValue.graft(shown, onto: &value, at: path.segments[...]) }
     return value
+  }
+
+  /// Applies all previews to the confirmed value. An edit loses a preview that does not fit.
+  private mutating func applyPreviews() -> StateValue? {
+    if let all = try? pending.flatMap({ $0.preview ?? [] }).combiningRuns.applied(to: confirmed) { return all }
+    var value = confirmed
+    for index in pending.indices {
+      guard let preview = pending[index].preview else { continue }
+      if !keptPaths.overlaps(pending[index].paths), let next = try? preview.applied(to: value) {
+        value = next
+      } else {
+        previews.remove(pending[index])
+        pending[index].preview = nil
+        previews.insert(pending[index])
+      }
+    }
+    return value
+  }
+
+  /// Applies steps to ``previewed``, so that a backlog of edits need not be applied again.
+  mutating func advancePreviewed(by steps: [DocumentChange]) {
+    guard let old = previewed, !steps.isEmpty else { return }
+    do { previewed = .value(try steps.applied(to: old.value)) } catch { previewed = nil }
   }
 
   /// Moves the previews past foreign steps, and returns those steps as they apply after the previews.
   mutating func movePreviews(past steps: [DocumentChange]) -> [DocumentChange] {
     var foreign = steps
-    keptPaths = HeldPaths()
-    for index in pending.indices where !pending[index].followsRejected {
-      if keptPaths.overlaps(pending[index].paths) { pending[index].preview = nil }
-      pending[index].movePreview(past: &foreign, policy)
-      if pending[index].preview == nil { keptPaths.insert(pending[index].paths) }
+    if steps.contains(where: previews.isAffected) {
+      previews = PreviewIndex()
+      for index in pending.indices where !pending[index].followsRejected {
+        let hadPreview = pending[index].preview != nil
+        if keptPaths.overlaps(pending[index].paths) { pending[index].preview = nil }
+        pending[index].movePreview(past: &foreign, policy)
+        if hadPreview, pending[index].preview == nil { previewed = nil }
+        previews.insert(pending[index])
+      }
     }
+    advancePreviewed(by: foreign)
     return foreign
   }
 

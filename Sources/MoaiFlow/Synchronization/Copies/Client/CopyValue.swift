@@ -33,8 +33,9 @@ package struct CopyValue: Sendable {
   package internal(set) var confirmed: StateValue?
   /// Oldest first.
   var pending: ArraySlice<Edit> = []
-  /// The paths that pending edits without a preview hold, unless those edits follow a rejected one.
-  var keptPaths = HeldPaths()
+  var previews = PreviewIndex()
+  /// The confirmed value with the previews of the pending edits. Nil if it must be computed again.
+  var previewed: Boxed<StateValue?>?
   var policy = CopyPolicy()
   /// Where the copy's last edit has left off in a text, as an empty text step.
   var runEnd: DocumentChange?
@@ -60,6 +61,8 @@ package struct CopyValue: Sendable {
 
   func fits(_ other: CRDTType) -> Bool { type.map { $0 == other } ?? (other == .map || other == .register) }
 
+  var keptPaths: HeldPaths { previews.keptPaths }
+
   func hasDecided(_ number: UInt64) -> Bool { pending.first.map { $0.number > number } ?? true }
 
   /// The value that the program sees. It is computed on demand.
@@ -83,6 +86,7 @@ package struct CopyValue: Sendable {
   /// Sets the shown value of a copy that does not start empty.
   mutating func show(_ value: StateValue?) {
     shownValue = value
+    previewed = nil
     isShownCurrent = type == nil
     sizeBound = .max / 4
   }
@@ -143,11 +147,12 @@ package struct CopyValue: Sendable {
     if steps.contains(where: { $0.offset == nil }) { layout += 1 }
     let paths = Array(Set(steps.map { rules.enclosingPart(of: $0.path.beforeFirstList(in: old)) }))
     let start: Boxed<StateValue?>? = !pending.isEmpty && old == lastResult ? nil : .value(old)
-    pending.append(
-      Edit(
-        number: lastNumber, time: now, content: .patch(steps, holding: paths), start: start,
-        preview: keptPaths.overlaps(paths) ? nil : preview, continuesRun: continuesRun, rules: rules))
-    if keptPaths.overlaps(paths) { keptPaths.insert(paths) }
+    let edit = Edit(
+      number: lastNumber, time: now, content: .patch(steps, holding: paths), start: start,
+      preview: keptPaths.overlaps(paths) ? nil : preview, continuesRun: continuesRun, rules: rules)
+    if keptPaths.isEmpty { previewed = .value(new) } else { advancePreviewed(by: edit.preview ?? []) }
+    pending.append(edit)
+    previews.insert(edit)
     shownValue = new
     lastResult = new
   }
@@ -198,6 +203,7 @@ package struct CopyValue: Sendable {
     let old = confirmed
     confirmed = try patch.applied(to: isReset ? .none : old)
     sizeBound = min(sizeBound + patch.sizeBound, .max / 4)
+    let hadKeptPaths = !keptPaths.isEmpty
     // Taking them in two parts gives the first rejected edit its start.
     var decided = takeEdits(upTo: min(last, max(1, numbers?.lowerBound ?? .max) - 1))
     decided += takeEdits(upTo: last)
@@ -221,7 +227,7 @@ package struct CopyValue: Sendable {
       let isNeeded = !pending.isEmpty || tracksPlaces
       foreign = isNeeded ? DocumentPatch.textSteps(from: expected, to: confirmed, isTyped: policy.isTyped) : []
     }
-    let hadKeptPaths = !keptPaths.isEmpty
+    if pending.isEmpty || !undone.isEmpty { previewed = nil }
     let moved = movePreviews(past: foreign)
     if hadKeptPaths || !keptPaths.isEmpty || !rejected.isEmpty || !undone.isEmpty {
       isRunEndCurrent = false
@@ -230,12 +236,7 @@ package struct CopyValue: Sendable {
     let onlyTextsChanged = (patch + decided.flatMap(\.steps)).allSatisfy { $0.offset != nil }
     if isReset || !isRunEndCurrent || !onlyTextsChanged { layout += 1 }
     if isRunEndCurrent { movePlaces(past: moved) }
-    // Usually the moved steps lead to the new shown value, so a backlog of edits is not applied again.
-    if isRunEndCurrent, !pending.isEmpty, let value = try? moved.applied(to: shownValue) {
-      shownValue = value
-    } else {
-      isShownCurrent = false
-    }
+    isShownCurrent = false
     return rejected
   }
 
@@ -247,6 +248,7 @@ package struct CopyValue: Sendable {
   mutating func takeEdits(upTo last: UInt64) -> [Edit] {
     let decided = Array(pending.prefix { $0.number <= last })
     pending.removeFirst(decided.count)
+    for edit in decided { previews.remove(edit) }
     if pending.first?.start == nil, !pending.isEmpty, let origin = decided.lastIndex(where: { $0.start != nil }) {
       let steps = decided[origin...].flatMap(\.steps)
       pending[pending.startIndex].start = .value(steps.replayed(on: decided[origin].start?.value))
@@ -262,6 +264,7 @@ package struct CopyValue: Sendable {
     var undone = HeldPaths()
     undone.insert(paths)
     for index in pending.indices where !pending[index].followsRejected && undone.overlaps(pending[index].paths) {
+      previews.remove(pending[index])
       pending[index].followsRejected = true
       pending[index].preview = nil
       undone.insert(pending[index].paths)

@@ -39,6 +39,7 @@ extension CopyValue {
       let edits = try edits(in: record, advancing: &result, clockOffset: clockOffset)
       _ = takeEdits(upTo: replacesEdits ? .max : head.decided)
       pending += edits
+      for edit in edits { previews.insert(edit) }
       confirmed = value
       lastResult = result
     } catch { return false }
@@ -86,12 +87,14 @@ extension CopyValue {
     var shown = confirmed
     var result: StateValue?
     var unseen: [DocumentChange]?
+    previews = PreviewIndex()
     for index in pending.indices where type == nil {
       let edit = pending[index]
       let start = edit.start.map(\.value) ?? result
       result = try? edit.steps.applied(to: start)
       let carried = exchange(&unseen, with: nil)
       guard !edit.followsRejected else { continue }
+      defer { previews.insert(pending[index]) }
       if !keptPaths.overlaps(edit.paths) {
         var foreign =
           (edit.start == nil ? carried : nil)
@@ -106,7 +109,6 @@ extension CopyValue {
         }
       }
       pending[index].preview = nil
-      keptPaths.insert(edit.paths)
       for path in edit.paths { StateValue.graft(result, onto: &shown, at: path.segments[...]) }
     }
     show(shown)
