@@ -10,6 +10,8 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
     let form: StoredForm
     /// The encoded value, if an edit has left it.
     var encoded: EncodedPart?
+    var encodedCollections = CollectionCache<EncodedCollection>()
+    var decodedCollections = CollectionCache<DecodedCollection>()
   }
 
   let initial: Value
@@ -25,12 +27,16 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
 
   private var ownForm: StoredForm { isStrict ? .portable : .foundation }
 
-  func read(_ stored: StateValue) throws(SwarmError) -> Reading {
+  /// - Parameter earlier: a reading whose unchanged collections need not be decoded again.
+  func read(_ stored: StateValue, after earlier: Reading? = nil) throws(SwarmError) -> Reading {
     do {
+      let collections = CollectionCache.Pass(after: earlier?.decodedCollections ?? .init())
       let (value, forms) = try stored.decoded(
-        as: Value.self, defaults: stored == [:] ? nil : defaults, named: "the document")
+        as: Value.self, defaults: stored == [:] ? nil : defaults, named: "the document", collections: collections)
       // A document that programs of 0.6.0 have written must stay readable for them.
-      return Reading(stored: stored, value: value, form: forms == [.foundation] ? .foundation : ownForm)
+      return Reading(
+        stored: stored, value: value, form: forms == [.foundation] ? .foundation : ownForm,
+        encodedCollections: earlier?.encodedCollections ?? .init(), decodedCollections: collections.cache)
     } catch {
       // A copy shows an absent key as an empty object.
       guard stored == [:] else { throw error }
@@ -47,18 +53,25 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
   }
 
   /// The edit that a closure makes. A strict coder also returns the edited document's reading.
-  func editing(_ reading: Reading, _ body: (inout Value) -> Void) throws(SwarmError) -> (
+  ///
+  /// - Parameter skipsUnchanged: whether a collection counts as unchanged if the closure has not mutated it. That
+  ///   misses a change behind a reference that an item hides from its encoding.
+  func editing(_ reading: Reading, skipsUnchanged: Bool = false, _ body: (inout Value) -> Void) throws(SwarmError) -> (
     edit: TypedEdit, result: Reading?
   ) {
+    let collections = skipsUnchanged ? CollectionCache.Pass(after: reading.encodedCollections) : nil
     let old =
-      if let encoded = reading.encoded { encoded } else { try EncodedPart(encoding: reading.value, isStrict: false) }
+      if let encoded = reading.encoded { encoded } else {
+        try EncodedPart(encoding: reading.value, isStrict: false, collections: collections)
+      }
     var value = reading.value
     body(&value)
-    let new = try EncodedPart(encoding: value, isStrict: isStrict)
+    let new = try EncodedPart(encoding: value, isStrict: isStrict, collections: collections)
     let edit = TypedEdit(
       from: old, to: new, in: reading.stored == [:] ? nil : reading.stored, form: reading.form, isStrict: isStrict)
-    var result = try readBack(edit.value, expecting: value, unedited: reading.value)
+    var result = try readBack(edit.value, expecting: value, after: reading)
     result?.encoded = new
+    if let collections { result?.encodedCollections = collections.cache }
     return (edit, result)
   }
 
@@ -92,12 +105,12 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
     }
   }
 
-  private func readBack(_ stored: StateValue, expecting value: Value, unedited: Value? = nil) throws(SwarmError)
+  private func readBack(_ stored: StateValue, expecting value: Value, after unedited: Reading? = nil) throws(SwarmError)
     -> Reading?
   {
     guard isStrict else { return nil }
-    let reading = try read(stored)
-    guard let path = ValueComparison.firstDifference(of: value, from: reading.value, unedited: unedited) else {
+    let reading = try read(stored, after: unedited)
+    guard let path = ValueComparison.firstDifference(of: value, from: reading.value, unedited: unedited?.value) else {
       return reading
     }
     throw .invalid(

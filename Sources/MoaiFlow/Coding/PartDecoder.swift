@@ -23,6 +23,7 @@ struct PartDecoder: Decoder, SingleValueDecodingContainer {
     var forms: Set<StoredForm> = []
     /// If set, it collects substitutes for the parts that do not fit.
     var repair: DocumentRepair?
+    var collections: CollectionCache<DecodedCollection>.Pass?
 
     init(_ leniency: Leniency = .largeIntegers) { self.leniency = leniency }
   }
@@ -62,6 +63,21 @@ struct PartDecoder: Decoder, SingleValueDecodingContainer {
   }
 
   func decodeAsStored<Value: Decodable>(_ type: Value.Type) throws -> Value {
+    guard let collections = session.collections, collections.handles(type) else { return try decodeUncached(type) }
+    let place = CollectionCache<DecodedCollection>.Place(
+      path: DocumentPath(codingPath), type: ObjectIdentifier(type), leniency: session.leniency)
+    let entry = collections.entry(at: place) {
+      $0.json == json
+    } convert: {
+      let outerForms = exchange(&session.forms, with: [])
+      let result = Result<Any, any Error> { try decodeUncached(type) }
+      return DecodedCollection(json: json, result: result, forms: exchange(&session.forms, with: outerForms))
+    }
+    session.forms.formUnion(entry.forms)
+    return try expect("\(type)", entry.result.get() as? Value)
+  }
+
+  private func decodeUncached<Value: Decodable>(_ type: Value.Type) throws -> Value {
     if type == String.self { return try expect("a string", json.stringValue as? Value) }
     if let known = type as? any PartDecodable.Type { return try expect("\(type)", known.decode(type, by: self)) }
     var decoder = self

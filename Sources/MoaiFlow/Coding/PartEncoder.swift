@@ -10,15 +10,32 @@ struct PartEncoder {
   /// Whether to refuse a value that `Codable` cannot read back, instead of storing what `JSONEncoder` would.
   let isStrict: Bool
   var place = CodingPlace.root
+  var collections: CollectionCache<EncodedCollection>.Pass?
 
-  func field(_ key: some CodingKey) -> PartEncoder { PartEncoder(isStrict: isStrict, place: .field(key, in: place)) }
-  func item(_ index: Int) -> PartEncoder { PartEncoder(isStrict: isStrict, place: .item(index, in: place)) }
+  func field(_ key: some CodingKey) -> PartEncoder {
+    PartEncoder(isStrict: isStrict, place: .field(key, in: place), collections: collections)
+  }
+
+  func item(_ index: Int) -> PartEncoder {
+    PartEncoder(isStrict: isStrict, place: .item(index, in: place), collections: collections)
+  }
 
   func refusal(_ problem: String) -> EncodingError {
     .invalidValue(problem, EncodingError.Context(codingPath: place.keys, debugDescription: problem))
   }
 
   func encode<Value: Encodable>(_ value: Value) throws -> EncodedPart {
+    guard let collections, collections.handles(Value.self), let collection = value as? any CachedCollection else {
+      return try encodeUncached(value)
+    }
+    return try collections.entry(at: .init(path: DocumentPath(place.keys), type: ObjectIdentifier(Value.self))) {
+      ($0.isStrict || !isStrict) && collection.sharesStorage(with: $0.source)
+    } convert: {
+      EncodedCollection(source: value, part: try encodeUncached(value), isStrict: isStrict)
+    }.part
+  }
+
+  private func encodeUncached<Value: Encodable>(_ value: Value) throws -> EncodedPart {
     var part: EncodedPart
     if Value.self == String.self, let text = value as? String {
       part = EncodedPart(StateValue(text))

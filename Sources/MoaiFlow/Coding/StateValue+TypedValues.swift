@@ -16,11 +16,15 @@ extension StateValue {
     try decoded(as: type, defaults: nil, named: "the value").value
   }
 
-  func decoded<Value: Decodable>(as type: Value.Type, defaults: StateValue?, named name: String) throws(SwarmError)
+  func decoded<Value: Decodable>(
+    as type: Value.Type, defaults: StateValue?, named name: String,
+    collections: CollectionCache<DecodedCollection>.Pass? = nil
+  ) throws(SwarmError)
     -> (value: Value, forms: Set<StoredForm>)
   {
     func attempt(_ leniency: PartDecoder.Leniency) throws -> (value: Value, forms: Set<StoredForm>) {
       let decoder = PartDecoder(json: self, session: .init(leniency), defaults: leniency == .exact ? nil : defaults)
+      decoder.session.collections = collections
       return (try decoder.decode(type), decoder.session.forms)
     }
     do { return try (try? attempt(.exact)) ?? (try? attempt(.defaults)) ?? attempt(.largeIntegers) } catch {
@@ -32,8 +36,10 @@ extension StateValue {
 }
 
 extension EncodedPart {
-  init(encoding value: some Encodable, isStrict: Bool) throws(SwarmError) {
-    do { self = try PartEncoder(isStrict: isStrict).encode(value) } catch {
+  init(encoding value: some Encodable, isStrict: Bool, collections: CollectionCache<EncodedCollection>.Pass? = nil)
+    throws(SwarmError)
+  {
+    do { self = try PartEncoder(isStrict: isStrict, collections: collections).encode(value) } catch {
       throw SwarmError("the value cannot be stored as JSON.", codingError: error)
     }
   }

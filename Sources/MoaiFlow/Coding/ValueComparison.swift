@@ -6,6 +6,11 @@ enum ValueComparison {
   ///
   /// - Parameter unedited: the value before the edit. The list items that are still the same need no comparison.
   static func firstDifference(of written: Any, from read: Any, unedited: Any?) -> [UTF8String]? {
+    if type(of: written) is any CachedCollection.Type,
+      (written as? any CachedCollection)?.sharesStorage(with: read) == true
+    {
+      return nil
+    }
     let equatable = written as? any Equatable
     if equatable?.equals(read) == true { return nil }
     if let collection = written as? any ComparedByItem {

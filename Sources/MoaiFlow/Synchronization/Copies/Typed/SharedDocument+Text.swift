@@ -91,7 +91,7 @@ extension SharedDocument {
     let old = UTF8String(before.value[keyPath: keyPath])
     let new = try transform(old)
     guard new != old else { return nil }
-    let (edit, result) = try coder.editing(before) { $0[keyPath: keyPath] = new.string }
+    let (edit, result) = try coder.editing(before, skipsUnchanged: true) { $0[keyPath: keyPath] = new.string }
     let paths = Set(DocumentPatch.steps(from: before.stored, to: edit.value).map(\.path))
     guard !paths.isEmpty else {
       throw .invalid(field: "/value", "the text is not in \(state.key); another agent may have removed its item")

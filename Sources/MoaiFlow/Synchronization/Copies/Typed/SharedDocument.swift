@@ -52,7 +52,7 @@ public final class SharedDocument<Value: Codable & Sendable>: Observable, Sendab
 
   /// The swarm's last known value with your unsent edits, or the initial value if the key has been deleted.
   ///
-  /// The first read after another agent's change decodes the document. If that fails, the value stays as it was, and
+  /// The first read after another agent's change decodes what has changed. If that fails, the value stays as it was, and
   /// ``error`` is set.
   public var value: Value {
     registrar.access(self, keyPath: \.value)
@@ -76,8 +76,8 @@ public final class SharedDocument<Value: Codable & Sendable>: Observable, Sendab
 
   /// Changes the value, and returns the closure's result. Only the difference is sent.
   ///
-  /// Edits run one at a time, so keep `body` short. Each edit converts the whole value. To stream into a text, use
-  /// ``append(_:to:startsRun:)``.
+  /// Edits run one at a time, so keep `body` short. Each edit encodes the whole value. To change one part of a large
+  /// document, use ``edit(_:_:)``. To stream into a text, use ``append(_:to:startsRun:)``.
   ///
   /// If the document does not fit the type, an edit that assigns the damaged parts repairs it. To check that, the
   /// document calls `body` up to three times, with substitutes for those parts.
@@ -86,6 +86,23 @@ public final class SharedDocument<Value: Codable & Sendable>: Observable, Sendab
   ///   The value is then unchanged.
   @discardableResult
   public func edit<Result>(_ body: (inout Value) throws -> Result) throws -> Result {
+    try edit(skipsUnchanged: false, body)
+  }
+
+  /// Changes one part of the value, and returns the closure's result.
+  ///
+  ///     try plan.edit(\.title) { $0 = "Release" }
+  ///
+  /// It has the effect of ``edit(_:)``, but does not convert the arrays, sets and dictionaries outside that part, unless
+  /// they hold class instances. A part inside a collection costs as much as that collection.
+  @discardableResult
+  public func edit<Part, Result>(_ keyPath: WritableKeyPath<Value, Part>, _ body: (inout Part) throws -> Result) throws
+    -> Result
+  {
+    try edit(skipsUnchanged: true) { try body(&$0[keyPath: keyPath]) }
+  }
+
+  private func edit<Result>(skipsUnchanged: Bool, _ body: (inout Value) throws -> Result) throws -> Result {
     var outcome: Swift.Result<Result, any Error> = .failure(SwarmError.closed)
     func run(_ value: inout Value) {
       let old = value
@@ -98,7 +115,7 @@ public final class SharedDocument<Value: Codable & Sendable>: Observable, Sendab
       do throws(SwarmError) { reading = try self.reading(of: stored) } catch {
         return try state.record(coder.repairing(stored, misfit: error, run))
       }
-      let (edit, result) = try coder.editing(reading, run)
+      let (edit, result) = try coder.editing(reading, skipsUnchanged: skipsUnchanged, run)
       guard case .success = outcome else { return }
       try state.record(edit)
       if let result { cache.withLock { $0.reading = result } }
@@ -156,7 +173,7 @@ public final class SharedDocument<Value: Codable & Sendable>: Observable, Sendab
     let stored = shown ?? [:]
     if let misfit = cache.misfit, misfit.stored == stored { return misfit.error }
     do {
-      if cache.reading.stored != stored { cache.reading = try coder.read(stored) }
+      if cache.reading.stored != stored { cache.reading = try coder.read(stored, after: cache.reading) }
       // Values that share their storage compare in constant time.
       cache.reading.stored = stored
       cache.misfit = nil
@@ -170,6 +187,12 @@ public final class SharedDocument<Value: Codable & Sendable>: Observable, Sendab
   private func notifyObservers() {
     registrar.withMutation(of: self, keyPath: \.value) {}
     for reader in readers.withLock({ $0 }) { reader.object?.poke() }
+  }
+}
+
+extension CopyState {
+  mutating func record(_ typed: TypedEdit) throws(SwarmError) {
+    try edit(to: typed.value, rules: EditRules(typed.rules))
   }
 }
 
@@ -192,10 +215,18 @@ extension StateSynchronizer {
     let cell = untyped.cell
     guard cell.withState({ $0.value.policy.acceptsEditRules }) else {
       throw .invalid(
-        field: "/hub", "this hub is too old to apply a type's merge rules; upgrade it, or use copy(of:initial:)")
+        field: "/hub", "this hub is too old to apply a type's merge rules; upgrade it, or use copy(of:)")
     }
     do { return try SharedDocument(untyped, cell, coder) } catch {
-      throw error.advising("If the stored value is wrong, open it with copy(of:initial:), and assign a new one.")
+      throw error.advising("If the stored value is wrong, open it with copy(of:), and assign a new one.")
+    }
+  }
+
+  func createUnlessPresent(_ key: String, _ value: StateValue) async throws(SwarmError) {
+    let write = WriteRequest(
+      try StateKey(checking: key), document: DocumentWrite(.value(value)), ifRevision: .revision(0))
+    do throws(SwarmError) { _ = try await perform([write], id: nil) } catch {
+      guard case .refused(.state(.conditionFailed)) = error else { throw error }
     }
   }
 }
