@@ -8,6 +8,7 @@ import Testing
 @Suite(.timeLimit(.minutes(15))) struct TypedDocumentsGuideTests: PageExamples {
   let scratch = ScratchFolder()
 
+  @available(*, deprecated)
   @Test func theExampleGivesTheStatedResult() async throws {
     struct Plan: Codable {
       var steps: [String] = []

@@ -7,6 +7,7 @@ import Testing
 @testable import MoaiFlow
 
 @Suite(.patience) struct ClosingCopiesTests {
+  @available(*, deprecated)
   @Test(arguments: [0, 20]) func aCancelledTaskStillSendsItsEdits(count: Int) async throws {
     let doc = try await DocumentBench(["n": 0])
     let copy = try await doc.ann.copy(of: "doc", initial: ["n": 0])

@@ -54,6 +54,24 @@ final class PausableClient: CopyHost, ForwardingConnection {
 /// The two calls that open a typed document.
 enum Opening: CaseIterable { case shared, copy }
 
+private typealias TypedCalls<Value> = (
+  read: () async throws -> Value, edit: (@Sendable (inout Value) -> Void) async throws -> Void,
+  copy: SynchronizedCopy<StateValue>
+)
+
+/// Reaches the deprecated call without a warning in each test.
+private protocol TypedCopyOpening {
+  func openTypedCopy<Value: Codable & Sendable>(initial: Value) async throws -> TypedCalls<Value>
+}
+
+extension StateSynchronizer: TypedCopyOpening {
+  @available(*, deprecated)
+  fileprivate func openTypedCopy<Value: Codable & Sendable>(initial: Value) async throws -> TypedCalls<Value> {
+    let document = try await copy(of: "doc", initial: initial)
+    return ({ try await document.value }, { try await document.edit($0) }, document.document)
+  }
+}
+
 /// An agent with the document `doc`, opened by either call.
 struct TypedWriter<Value: Codable & Sendable> {
   let client: PausableClient
@@ -70,10 +88,7 @@ struct TypedWriter<Value: Codable & Sendable> {
       edit = { try document.edit($0) }
       copy = document.untyped
     case .copy:
-      let document = try await client.state.copy(of: "doc", initial: initial)
-      read = { try await document.value }
-      edit = { try await document.edit($0) }
-      copy = document.document
+      (read, edit, copy) = try await (client.state as any TypedCopyOpening).openTypedCopy(initial: initial)
     }
   }
 

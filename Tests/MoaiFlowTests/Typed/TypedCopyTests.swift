@@ -18,6 +18,7 @@ import Testing
     var at: Date?
   }
 
+  @available(*, deprecated)
   @Test func anEditKeepsUnknownFieldsAndSpellings() async throws {
     let tags: [StateValue] = ["e", "d", "c", "b", "a"]
     let doc = try await DocumentBench([
@@ -45,6 +46,7 @@ import Testing
       value == ["steps": steps, "score": .double(2), "at": "2026-01-31T10:30:00.123456+01:00", "extra": ["x": 1]])
   }
 
+  @available(*, deprecated)
   @Test func agentsThatOpenAnAbsentKeyTogetherLoseNothing() async throws {
     let doc = try await DocumentBench([:])
     async let first = doc.ann.copy(of: "report", initial: Report())
@@ -58,6 +60,7 @@ import Testing
       try await doc.swarm.value("report") == ["steps": steps, "tags": [], "score": 0, "at": "1970-01-01T00:00:01.001Z"])
   }
 
+  @available(*, deprecated)
   @Test func aValueThatDoesNotFitNamesItsPathAndCanBeRepaired() async throws {
     let doc = try await DocumentBench(["steps": [["title": 1, "done": true]], "tags": [], "score": 0])
     let report = try await doc.ann.copy(of: "doc", initial: Report())

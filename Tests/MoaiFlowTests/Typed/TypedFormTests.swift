@@ -119,6 +119,7 @@ import Testing
     #expect(try JSONDecoder().decode(StateValue.self, from: JSONEncoder().encode(value)) == value)
   }
 
+  @available(*, deprecated)
   @Test(
     arguments: [
       ["status": ["done": [:], "open": [:]]], ["hours": ["api", "ops", 5, 0]], ["hours": [5]], ["range": [8, 1]],

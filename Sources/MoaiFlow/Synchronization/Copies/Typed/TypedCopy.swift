@@ -1,12 +1,9 @@
 /// A synchronized copy of a document that you read and edit as a `Codable` type, in the forms of `JSONEncoder`.
 ///
-///     let report = try await alice.state.copy(of: "report", initial: Report())
-///     try await report.edit { $0.findings.append("The cache is cold.") }
-///     try await report.close()
-///
-/// Prefer ``SharedDocument``, unless programs of 0.6.0 must read the documents that you create.
+/// Use ``SharedDocument`` instead. It opens the same documents, and keeps their forms.
 ///
 /// An edit sends only what it changed, so fields that the type does not know survive. A `Date` is an RFC 3339 string.
+@available(*, deprecated, message: "Use shared(_:initial:store:), which returns a SharedDocument.")
 public struct TypedCopy<Value: Codable & Sendable>: Sendable {
   /// The untyped copy, for its changes, status and store, and to append to a text.
   public let document: SynchronizedCopy<StateValue>
@@ -51,16 +48,11 @@ public struct TypedCopy<Value: Codable & Sendable>: Sendable {
   public func close() async throws { try await document.close() }
 }
 
-extension CopyState {
-  mutating func record(_ typed: TypedEdit) throws(SwarmError) {
-    try edit(to: typed.value, rules: EditRules(typed.rules))
-  }
-}
-
 extension StateSynchronizer {
   /// Opens a typed copy of a document, and creates the key with the initial value if it is absent.
   ///
   /// If several agents open the key at once, exactly one of them creates it.
+  @available(*, deprecated, message: "Use shared(_:initial:store:), which returns a SharedDocument.")
   public func copy<Value: Codable & Sendable>(of key: String, initial: Value) async throws(SwarmError)
     -> TypedCopy<Value>
   {
@@ -70,19 +62,12 @@ extension StateSynchronizer {
   }
 
   /// Opens a typed copy with a store, as ``copy(of:store:)`` does.
+  @available(*, deprecated, message: "Use shared(_:initial:store:), which returns a SharedDocument.")
   public func copy<Value: Codable & Sendable>(of key: String, initial: Value, store: any ReplicaStore)
     async throws(SwarmError) -> TypedCopy<Value>
   {
     let coder = DocumentCoder(initial: initial, isStrict: false)
     let created = try coder.creating(initial).edit.value
     return TypedCopy(document: try await openCopy(of: key, type: nil, store: store, initial: created), coder: coder)
-  }
-
-  func createUnlessPresent(_ key: String, _ value: StateValue) async throws(SwarmError) {
-    let write = WriteRequest(
-      try StateKey(checking: key), document: DocumentWrite(.value(value)), ifRevision: .revision(0))
-    do throws(SwarmError) { _ = try await perform([write], id: nil) } catch {
-      guard case .refused(.state(.conditionFailed)) = error else { throw error }
-    }
   }
 }
