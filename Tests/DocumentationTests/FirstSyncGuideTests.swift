@@ -17,7 +17,23 @@ import Testing
     try await coordinator.register("bob", holding: ["visits": 150])
     let report = try await synchronizer.synchronize("visits", timeout: .seconds(60))
     print(report.result?.value ?? .null)  // 250
+    // example ends
+    // example begins
+    try await coordinator.register("alice", holding: ["tags": ["red"]])
+    try await synchronizer.synchronize("tags", timeout: .seconds(60))
+    try await coordinator.register("alice", holding: ["tags": ["red", "blue"]])
+    let second = try await synchronizer.synchronize("tags", timeout: .seconds(60))
+    print(second.result?.value ?? .null)  // ["blue","red"]
     try await memory.close()
+    // example ends
+  }
+
+  @Test func aCoordinatorsAgentsVote() async throws {
+    // example begins
+    let coordinator = SwarmCoordinator()
+    for name in ["ann", "bob"] { try await coordinator.register(name) { _ in .vote(.for) } }
+    let consensus = try await ConsensusManager(coordinator: coordinator, algorithm: .quorum())
+    print(try await consensus.decide("Ship it").decision == .approved)  // true
     // example ends
   }
 

@@ -59,13 +59,17 @@ public struct ProposalReader: Sendable {
   }
 }
 
-/// Lets agents decide together: one proposes, those who vote are fixed by that, and the journal's order makes the decision one for
-/// all (rules §8.1 to §8.5).
+/// Lets agents decide by vote. One agent opens a proposal, and the swarm records the votes and one decision.
+///
+/// Get one as a member's `consensus`, or build one from a coordinator.
 public struct ConsensusManager: Sendable {
   public let connection: any SwarmConnection
   public let agent: AgentID
   /// The host that acts for the agent.
   public let via: AgentID?
+  /// The rule of the proposals that this manager builds from a value. A ``ProposalSpecification`` has its own rule.
+  public var algorithm = VotingRule.quorum()
+  var coordinator: (any Coordinator)?
 
   public init(connection: any SwarmConnection, agent: AgentID, via: AgentID? = nil) {
     self.connection = connection

@@ -26,13 +26,19 @@ actor MemberSession {
     return try await handler(message)
   }
 
+  private func notify(of message: AgentMessage) async {
+    guard case .vote(let choice)? = try? await hear(message), case .voteWanted(let proposal) = message, let swarm
+    else { return }
+    _ = try? await ConsensusManager(connection: swarm, agent: agent).vote(choice, on: proposal.id)
+  }
+
   /// Delivers notifications until the session or the swarm ends. If the handler is too slow and its buffer overflows,
   /// the session catches up like a client that reconnects.
   func tell(_ news: SessionNews) async {
     var (mailbox, place, ready) = (news.mailbox, news.place, news.missed)
     while true {
       for one in ready {
-        for message in one.messages { _ = try? await hear(message) }
+        for message in one.messages { await notify(of: message) }
         if let cursor = one.cursor, cursor.revision > place.revision { place = cursor }
       }
       ready = []

@@ -20,15 +20,16 @@ public struct SwarmMember: Sendable {
     presence = AgentPresence(connection: swarm, agent: agent, via: via)
   }
 
-  /// Opens this agent's session: `handler` gets its messages one at a time and answers requests. It first hears of the mail and the votes that
-  /// wait for the agent already.
+  /// Opens this agent's session. `handler` receives its messages one at a time, and can answer full syncs and votes.
+  ///
+  /// It first receives the messages and proposals that are already waiting for the agent.
   public func listen(_ handler: @escaping SwarmCoordinator.Handler) async {
     let session = MemberSession(of: agent, in: swarm, handler)
     let news = Promise<SessionNews?>()
     let telling = Task {
       if let first = await news.value { await session.tell(first) }
     }
-    await swarm.coordinator.register(agent) {
+    await swarm.coordinator.register(agent, as: .member) {
       try await session.hear($0)
     } end: {
       session.end()

@@ -55,7 +55,10 @@ struct AgentSession: Sendable {
     guard let json = try? JSONParser().parse(event.data), let fields = try? WireObject(answer: json),
       let message = try? read(fields)
     else { return }
-    _ = try? await handler(message)
+    guard case .vote(let choice)? = try? await handler(message), case .voteWanted(let proposal) = message else {
+      return
+    }
+    _ = try? await ConsensusManager(connection: swarm, agent: agent).vote(choice, on: proposal.id)
   }
 
   private func tell(_ event: EventParser.Event) async {

@@ -1,4 +1,4 @@
-/// Reaches the agents that take part in a full sync.
+/// Reaches the agents that take part in a full sync or a vote.
 ///
 /// Use ``SwarmCoordinator`` for agents in this process. Conform your own type to use another transport. It must deliver
 /// each agent's messages in order, but need not store them.
@@ -69,6 +69,8 @@ public enum AgentMessage: Sendable, Hashable {
 public enum AgentReply: Sendable, Hashable {
   case state(SyncResponse)
   case data(StateValue)
+  /// The agent's vote, in reply to ``AgentMessage/voteWanted(_:)``.
+  case vote(Choice)
 }
 
 /// The answers to one request, in the order in which they came, and why the others are missing.

@@ -150,7 +150,7 @@ actor FirstSync {
 
 extension SyncAnswer {
   /// Orders by timestamp and then by agent, as the resolver does. An answer without a timestamp is the oldest.
-  fileprivate func isOlder(than other: SyncAnswer) -> Bool {
+  func isOlder(than other: SyncAnswer) -> Bool {
     guard response.timestamp != other.response.timestamp else { return agent < other.agent }
     guard let own = response.timestamp, let others = other.response.timestamp else { return response.timestamp == nil }
     return own < others

@@ -31,6 +31,10 @@ struct FullSync: Sendable {
   private var swarm: Swarm? { here?.swarm ?? connection as? Swarm }
   private var mergedValues: MergedValues? { (swarm?.coordinator ?? here)?.mergedValues }
 
+  private func heldValues(of key: StateKey) -> HeldValueSync? {
+    (swarm?.coordinator ?? here).map { HeldValueSync(connection: connection, logs: $0.heldValues, key: key, id: id) }
+  }
+
   func run(_ key: StateKey, timeout: Duration, quorum: Int?) async throws(SwarmError) -> SyncReport {
     if let quorum, quorum < 0 { throw .invalid(field: "/quorum", "must be 0 or more, not \(quorum)") }
     let request = SyncRequest(id: id, key: key, timeout: timeout)
@@ -141,6 +145,7 @@ struct FullSync: Sendable {
   private func merge(_ gathered: GatheredAnswers, key: StateKey, _ roll: SyncRoll) async -> Result<Merged, SwarmError> {
     do throws(SwarmError) {
       var merged = Merged()
+      var creators: Set<AgentID> = []
       let responses = gathered.answers.compactMap { answer in
         if case .state(let response) = answer.reply { SyncAnswer(agent: answer.agent, response: response) } else { nil }
       }
@@ -149,6 +154,10 @@ struct FullSync: Sendable {
           try await catchUp()
         }
         for written in try await first.merge(responses) { merged.add(written) }
+        creators = Set(merged.contributions.filter { $0.reason == nil }.map(\.agent))
+        let created = Set(merged.contributions.map(\.agent))
+        let later = responses.filter { !created.contains($0.agent) }
+        for written in try await heldValues(of: key)?.merge(later) ?? [] { merged.add(written) }
         let done = Set(merged.contributions.map(\.agent))
         for answer in responses where answer.response.content != .nothing && !done.contains(answer.agent) {
           do throws(SwarmError) { merged.add(try await write(answer, among: responses, to: key)) } catch {
@@ -167,6 +176,9 @@ struct FullSync: Sendable {
         merged.reading = try await connection.reading(of: key)
         merged.revision =
           if let reading = merged.reading { reading.cursor.revision } else { try await connection.status().revision }
+      }
+      if roll.hasQuorum {
+        heldValues(of: key)?.noteResult(merged.reading, at: merged.revision, of: responses, creators: creators)
       }
       return .success(merged)
     } catch {

@@ -1,9 +1,10 @@
 import MoaiCRDT
 import Synchronization
 
-/// The agents of one process: each registers a handler, which gets its messages one at a time and in order.
+/// Connects the agents of one process, so that a ``StateSynchronizer`` or a ``ConsensusManager`` can ask them.
 ///
-/// A handler that hangs blocks only its own agent: messages to it queue up to ``sessionLimit``, then sending fails.
+/// Each agent registers its values, or a handler that receives its messages one at a time and in order. A handler that
+/// hangs blocks only its own agent. Up to ``sessionLimit`` messages wait for it, and after that, sending fails.
 public actor SwarmCoordinator: Coordinator {
   /// Answers a request, or returns nil for a message that wants no answer.
   public typealias Handler = @Sendable (AgentMessage) async throws -> AgentReply?
@@ -39,19 +40,30 @@ public actor SwarmCoordinator: Coordinator {
     let answer: Answering?
   }
 
+  enum SessionKind {
+    case handler
+    /// It only offers values to full syncs.
+    case holder
+    /// The swarm also notifies it of messages and votes.
+    case member
+  }
+
   private struct Session {
     let number: Int
+    let kind: SessionKind
     let deliver: @Sendable (Delivery) -> Bool
     let end: @Sendable () -> Void
   }
 
   private let clock: any Clock<Duration>
+  let plan: TopologyPlan
   private var sessions: [AgentID: Session] = [:]
   var releasedCopies: [AgentID: [ReleasedCopySession]] = [:]
   private nonisolated let owner = Mutex(WeakReference<Swarm>())
   /// Requests that are not answered yet.
   private var gatherings: [Int: Gathering] = [:]
   nonisolated let mergedValues = MergedValues()
+  nonisolated let heldValues = HeldValueLogs()
   private var requests = 0
   private var sessionCount = 0
   /// The time of the values that were registered last.
@@ -66,36 +78,60 @@ public actor SwarmCoordinator: Coordinator {
   }
 
   public init(clock: any Clock<Duration> = .continuous) {
+    self.init(topology: TopologyPlan(), clock: clock)
+  }
+
+  /// Creates a coordinator whose agents are linked as a mesh, a star, a ring or a tree.
+  ///
+  ///     let coordinator = try SwarmCoordinator(topology: .init(.star, center: "lead"))
+  ///
+  /// The links decide who receives ``send(_:toNeighboursOf:)``. Full syncs and votes reach every agent. A width outside
+  /// ``TopologyPlan/widths`` counts as the nearest valid one.
+  public init(topology: TopologyPlan, clock: any Clock<Duration> = .continuous) {
+    let widths = TopologyPlan.widths
+    let width = min(max(topology.width, widths.lowerBound), widths.upperBound)
+    plan = TopologyPlan(topology.kind, center: topology.center, width: width)
     self.clock = clock
   }
+
+  var sessionKinds: [AgentID: SessionKind] { sessions.mapValues(\.kind) }
 
   /// Opens the agent's session. Registering again replaces the handler; what the old one had not taken is dropped, and
   /// requests that it had not answered count it as missing.
   public func register(_ agent: AgentID, handler: @escaping Handler) async {
-    await register(agent, handler: handler, end: {})
+    await register(agent, as: .handler, handler: handler, end: {})
   }
 
-  /// Opens a session for an agent that offers these values to the first full sync of their keys.
+  /// Opens a session for an agent that offers these values to the full syncs of their keys.
   ///
-  ///     try await coordinator.register("alice", holding: ["requests": 100])
+  ///     try await coordinator.register("alice", holding: ["requests": 100, "tasks": ["build"]])
   ///
-  /// Values that are registered later are newer. To change a value after its first sync, write it through a
-  /// ``StateSynchronizer``, or register a handler that answers with a base or a share.
+  /// Values that are registered later are newer. To change a set or a map, register the agent again. The next full sync
+  /// merges the elements and fields that differ both from the agent's previous answer and from the earlier results. It
+  /// removes nothing, and restores nothing that another agent has removed or replaced.
+  ///
+  /// A sync reports ``SyncReport/Contribution/Fate/withoutBase`` for any other change, such as a removal or a new count.
+  /// Write those through a ``StateSynchronizer``. Earlier answers are kept only in memory, so after a restart, run one
+  /// sync before you change the values.
   public func register(_ agent: String, holding values: [String: StateValue]) async throws(NameError) {
     let agent = try AgentID(agent)
     for key in values.keys { _ = try StateKey(key) }
     lastHeld = max(.now, lastHeld.successor)
-    await register(agent) { [timestamp = lastHeld] message in
+    await register(agent, as: .holder) { [timestamp = lastHeld] message in
       guard case .stateRequest(let request) = message else { return nil }
-      guard let value = values[request.key.name.string] else { return .state(.nothing) }
-      return .state(.value(value, at: timestamp))
+      var response = values[request.key.name.string].map { SyncResponse.value($0, at: timestamp) } ?? .nothing
+      response.isHeld = true
+      return .state(response)
+    } end: {
     }
   }
 
   /// Opens the agent's session with a handler.
   ///
-  /// `end`: called when another session of the agent takes its place, or it is closed.
-  func register(_ agent: AgentID, handler: @escaping Handler, end: @escaping @Sendable () -> Void) async {
+  /// `end` is called when the session is replaced or closed.
+  func register(_ agent: AgentID, as kind: SessionKind, handler: @escaping Handler, end: @escaping @Sendable () -> Void)
+    async
+  {
     let (inbox, inlet) = AsyncStream.makeStream(
       of: Delivery.self, bufferingPolicy: .bufferingOldest(SwarmCoordinator.sessionLimit))
     let worker = Task {
@@ -109,7 +145,7 @@ public actor SwarmCoordinator: Coordinator {
         _ = await delivery.answer?(answer)
       }
     }
-    await open(agent) { delivery in
+    await open(agent, as: kind) { delivery in
       if case .enqueued = inlet.yield(delivery) { true } else { false }
     } end: {
       inlet.finish()
@@ -126,12 +162,13 @@ public actor SwarmCoordinator: Coordinator {
   package func register(
     _ agent: AgentID, receiver: @escaping Receiver, end: @escaping @Sendable () -> Void
   ) async -> Int {
-    await open(agent, deliver: { receiver($0.message, $0.answer) }, end: end)
+    await open(agent, as: .member, deliver: { receiver($0.message, $0.answer) }, end: end)
   }
 
   @discardableResult
   private func open(
-    _ agent: AgentID, deliver: @escaping @Sendable (Delivery) -> Bool, end: @escaping @Sendable () -> Void
+    _ agent: AgentID, as kind: SessionKind, deliver: @escaping @Sendable (Delivery) -> Bool,
+    end: @escaping @Sendable () -> Void
   ) async -> Int {
     let unanswered = gatherings.sorted { $0.key < $1.key }.map(\.value)
     let isReplaced = endSession(of: agent)
@@ -141,7 +178,7 @@ public actor SwarmCoordinator: Coordinator {
       end()
       return number
     }
-    sessions[agent] = Session(number: number, deliver: deliver, end: end)
+    sessions[agent] = Session(number: number, kind: kind, deliver: deliver, end: end)
     if isReplaced { await giveUp(agent, in: unanswered) }
     return number
   }

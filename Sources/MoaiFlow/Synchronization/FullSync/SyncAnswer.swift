@@ -12,7 +12,7 @@ struct SyncAnswer: Sendable {
 
 /// The outcome of writing an answer.
 struct WrittenAnswer: Sendable {
-  let contribution: SyncReport.Contribution
+  var contribution: SyncReport.Contribution
   var overwrote: [Overwritten] = []
   /// The key as the write left it. Nil if nothing was written.
   var aftermath: Aftermath?

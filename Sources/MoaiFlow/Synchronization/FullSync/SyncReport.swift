@@ -1,6 +1,6 @@
 public import MoaiCRDT
 
-/// What a full sync asks an agent for.
+/// A full sync's request for an agent's value of a key.
 public struct SyncRequest: Sendable, Hashable {
   /// Answers are matched by this id.
   public let id: CommandID
@@ -15,7 +15,7 @@ public struct SyncRequest: Sendable, Hashable {
   }
 }
 
-/// What an agent has of a key (rule §5.2).
+/// An agent's answer to a full sync.
 public struct SyncResponse: Sendable, Hashable {
   public enum Content: Sendable, Hashable {
     /// What the agent did since `base` and has not sent yet.
@@ -31,6 +31,8 @@ public struct SyncResponse: Sendable, Hashable {
   public let content: Content
   /// When the agent wrote its value. In a key's first sync, the newest value of a register or a map's field wins.
   public let timestamp: Timestamp?
+  /// Set for an agent that was registered with `holding:`. It stays in this process, and equality ignores it.
+  var isHeld = false
 
   public init(base: RevisionReference?, _ content: Content) {
     self.init(base: base, content, timestamp: nil)
@@ -63,9 +65,20 @@ public struct SyncResponse: Sendable, Hashable {
   }
 }
 
-/// What a full sync did (rule §5.1).
+extension SyncResponse {
+  public static func == (left: Self, right: Self) -> Bool {
+    left.base == right.base && left.content == right.content && left.timestamp == right.timestamp
+  }
+
+  public func hash(into hasher: inout Hasher) {
+    hasher.combine(base)
+    hasher.combine(content)
+  }
+}
+
+/// The result of a full sync.
 public struct SyncReport: Sendable, Hashable {
-  /// A write of an agent that took part.
+  /// One agent's answer, and what became of it.
   public struct Contribution: Sendable, Hashable {
     @nonexhaustive(warn)
     public enum Fate: Sendable, Hashable {
@@ -73,10 +86,12 @@ public struct SyncReport: Sendable, Hashable {
       case merged(Revision)
       /// The journal had it already.
       case alreadyThere
-      /// It came without a base over an existing key: what it would have overwritten is unknown.
+      /// The key exists, and the answer has no base, so the sync cannot tell what the agent has changed.
+      ///
+      /// For an agent that was registered with `holding:`, the changes that the sync could tell are merged anyway.
       case withoutBase
       case refused(String)
-      /// Others were written, and then this one could not be; the text says why.
+      /// The write failed after other answers were written. The text says why.
       case failed(String)
     }
 
@@ -113,12 +128,12 @@ public struct SyncReport: Sendable, Hashable {
   public let responders: [AgentID]
   /// The agents that did not answer, or that have a copy that does not agree.
   public let missing: [AgentID: MissingReason]
-  /// The answers that contradicted each other or writes that they had not seen; empty where there was no conflict.
+  /// The answers that differ from each other, or that conflict with writes that their agents had not seen.
   public let conflicts: [Contribution]
   public let contributions: [Contribution]
-  /// Writes whose value is no longer shown, and whose they were.
+  /// The writes that the sync has overwritten, with their authors.
   public let discarded: [Overwritten]
-  /// The key afterwards; nil: absent.
+  /// The key after the sync. Nil if it is absent.
   public let result: StateReading?
   /// The revision that the swarm had reached afterwards.
   public let revision: Revision
