@@ -14,8 +14,11 @@ var features: [SwiftSetting] = [
 #endif
 
 let collections = Package.Dependency.package(url: "https://github.com/apple/swift-collections", from: "1.6.0")
+let log = Package.Dependency.package(url: "https://github.com/apple/swift-log", from: "1.16.2")
 
 extension Target.Dependency {
+  static var logging: Self { .product(name: "Logging", package: "swift-log") }
+
   /// A product that only the `Hub` trait needs. SwiftPM fetches a package if even one use of it lacks the condition.
   static func hubProduct(name: String, package: String) -> Self {
     .product(name: name, package: package, condition: .when(traits: ["Hub"]))
@@ -45,7 +48,7 @@ let package = Package(
     collections,
     .package(url: "https://github.com/apple/swift-crypto", from: "4.5.2"),
     .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0"),
-    .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
+    log,
     .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
     .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
     .package(url: "https://github.com/apple/swift-nio-extras", from: "1.35.2"),
@@ -61,7 +64,7 @@ let package = Package(
     .target(
       name: "MoaiFlow",
       dependencies: [
-        "CMoaiSystem", "MoaiCRDT", "MoaiMerge", .product(name: "HeapModule", package: "swift-collections"),
+        "CMoaiSystem", "MoaiCRDT", "MoaiMerge", .product(name: "HeapModule", package: "swift-collections"), .logging,
       ],
       swiftSettings: features),
     .target(
@@ -100,7 +103,7 @@ let package = Package(
         .hubProduct(name: "HTTPTypes", package: "swift-http-types"),
         .hubProduct(name: "Hummingbird", package: "hummingbird"),
         .hubProduct(name: "HummingbirdCore", package: "hummingbird"),
-        .hubProduct(name: "Logging", package: "swift-log"),
+        .logging,
         .hubProduct(name: "NIOCore", package: "swift-nio"),
         .hubProduct(name: "NIOHTTP1", package: "swift-nio"),
         .hubProduct(name: "NIOHTTPTypes", package: "swift-nio-extras"),
@@ -134,7 +137,7 @@ let package = Package(
         "MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowHub", "MoaiFlowNATS", "MoaiFlowRunner", "MoaiFlowSetup",
         "MoaiFlowSQLite", "MoaiFlowWorkspace", .hubProduct(name: "ArgumentParser", package: "swift-argument-parser"),
         .hubProduct(name: "CoreMetrics", package: "swift-metrics"),
-        .hubProduct(name: "Logging", package: "swift-log"),
+        .logging,
       ],
       swiftSettings: features),
     // What `moai-flow bench` and `moai-flow crash` hand over to.
@@ -149,7 +152,8 @@ let package = Package(
       name: "example-worker", dependencies: ["MoaiFlow", "MoaiFlowClient"], path: "Examples/Swift",
       swiftSettings: features),
     .executableTarget(
-      name: "example-main-job", dependencies: ["MoaiFlow"], path: "Examples/MainJob/Sources", swiftSettings: features),
+      name: "example-main-job", dependencies: ["MoaiFlowSQLite"], path: "Examples/MainJob/Sources",
+      swiftSettings: features),
     .executableTarget(
       name: "scenario-driver", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowSQLite"],
       path: "Tests/Scenarios/drivers/swift", swiftSettings: features),
@@ -178,7 +182,7 @@ let package = Package(
     // It has the default settings, as a user's program does.
     .testTarget(name: "ReleasedProgramTests", dependencies: ["MoaiFlow"]),
     .testTarget(
-      name: "MoaiFlowTests", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowTesting", "MoaiMerge"],
+      name: "MoaiFlowTests", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowTesting", "MoaiMerge", .logging],
       exclude: ["Consensus/votes.txt", "Documents/Cases", "StoredForms/stored-forms.txt"], swiftSettings: features),
     .testTarget(
       name: "MoaiFlowSQLiteTests",
@@ -203,7 +207,7 @@ let package = Package(
       swiftSettings: features),
     .testTarget(
       name: "DocumentationTests",
-      dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowSQLite", "MoaiFlowTesting"],
+      dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowSQLite", "MoaiFlowTesting", .logging],
       swiftSettings: features),
     // Fixtures for tests that launch `moai-flow`. It has no tests, and is a test target because it imports Testing.
     .testTarget(
@@ -214,7 +218,7 @@ let package = Package(
       name: "MoaiFlowHubTests",
       dependencies: [
         "MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowHub", "MoaiFlowTesting", "ProcessTestSupport", "moai-flow",
-        .hubProduct(name: "HTTPTypes", package: "swift-http-types"), .hubProduct(name: "Logging", package: "swift-log"),
+        .hubProduct(name: "HTTPTypes", package: "swift-http-types"), .logging,
       ],
       swiftSettings: features),
     .testTarget(
@@ -252,5 +256,5 @@ if Context.environment["MOAI_FLOW_CORE"] != nil {
   ]
   package.targets.removeAll { !core.contains($0.name) }
   package.products.removeAll { !core.contains($0.name) }
-  package.dependencies = [collections]
+  package.dependencies = [collections, log]
 }

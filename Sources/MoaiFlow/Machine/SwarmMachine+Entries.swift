@@ -1,3 +1,4 @@
+import Logging
 import MoaiCRDT
 
 // The life cycle of an entry: it is queued, appended in a batch, and applied in journal order.
@@ -72,6 +73,7 @@ extension SwarmMachine {
     if core.remembered.isShared { volatileMemory.forget(keysWrittenBy: entry, applied) }
     if case .journal(.trim) = entry.command { forgetTrimmedHistory() }
     if case .erasure(let erasure) = entry.action, erasure.scope != .expired { erasedAt = revision }
+    options.logger?.log(applied, of: entry, in: core)
     publish(applied)
     serveCopies(after: entry, applied)
     let item = queue.takeWritten(entry)

@@ -1,12 +1,14 @@
+import Logging
 import MoaiCRDT
 
-/// Rule §3.9.
+// Rule §3.9.
 extension ConflictResolver {
-  /// The keys whose versions are in conflict, ascending: for `lww` and `vector` those with more than one undominated
-  /// write and different values among them; for `crdt` those with different contributions of several agents; for a
-  /// custom strategy those with different values.
+  /// Returns the keys whose versions conflict, in ascending order. The versions may be of several keys.
   ///
-  /// A report for people. Resolving does not depend on it.
+  /// With `lww` and `vector`, concurrent writes with different values conflict. With `crdt`, different values of
+  /// several agents conflict. With a custom strategy, any different values conflict.
+  ///
+  /// You do not need to call this before you resolve.
   public func detectConflicts(_ versions: [StateVersion]) throws(ResolutionError) -> [StateKey] {
     var groups: [StateKey: [Int]] = [:]
     for index in versions.indices { groups[versions[index].key, default: []].append(index) }
@@ -15,7 +17,10 @@ extension ConflictResolver {
       do {
         let group = indices.map { versions[$0] }
         _ = try declaredType(of: group, key: key.name.string)
-        if try hasConflict(group) { conflicts.append(key) }
+        guard try hasConflict(group) else { continue }
+        conflicts.append(key)
+        logger?.info(
+          "Detected a conflict", metadata: ["key": "\(key)", "agents": .list(Set(group.map(\.agent)).sorted())])
       } catch {
         throw error.mapping(indices)
       }

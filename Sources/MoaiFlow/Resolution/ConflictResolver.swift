@@ -1,35 +1,50 @@
+public import Logging
 public import MoaiCRDT
 
-/// Makes one version out of several of the same key, by one of three joins (section 3 of the rules).
+/// Merges the versions that several agents have of one key into a single version.
 ///
 ///     let resolver = ConflictResolver(strategy: .crdt)
-///     let resolution = try resolver.resolve([mine, theirs], for: "tasks")
-///     resolution.value
+///     let resolution = try resolver.resolve([mine, theirs])
+///     print(resolution.value)
 ///
-/// Versions may come in any order, repeated and in steps: a result is itself an input of a later resolution, and the
-/// outcome is that of resolving everything at once (rule §3.1). Where the join says what one input says already, that
-/// input is the result. Nothing is read but the arguments: no clock, no identity, no memory between calls.
+/// The ``ResolutionStrategy`` decides how. `lww` keeps the newest version, `vector` keeps all concurrent versions, and
+/// `crdt` combines counters, sets and maps.
 ///
-/// It needs no swarm. In a ``StateSynchronizer``, its strategy decides how a full sync merges the values of a new key.
+/// The order of the versions does not matter, and neither do duplicates. You can also resolve in steps: pass
+/// ``Resolution/version`` to a later call, and the result is the same as if you had resolved all versions at once.
+///
+/// A resolver needs no swarm, reads no clock, and keeps no state between calls. In a ``StateSynchronizer``, its strategy
+/// decides how a full sync merges the values of a new key.
 public struct ConflictResolver: Sendable {
   public let strategy: ResolutionStrategy
-  /// By how many milliseconds a winner may be ahead of all others before `skew_ms` says so (rule §3.4).
+  /// If the winner is more than this many milliseconds newer than all other versions, ``Resolution/skew`` reports it.
   public let driftBound: Int64
-  /// What a joined value may be; a greater one is an error.
+  /// The largest merged value. A larger one is an error.
   public let limits: ValueLimits
+  let logger: Logger?
 
+  /// Creates a resolver that logs nothing.
   public init(strategy: ResolutionStrategy, driftBound: Int64 = 60_000, limits: ValueLimits = .default) {
+    self.init(strategy: strategy, driftBound: driftBound, limits: limits, logger: nil)
+  }
+
+  /// Creates a resolver that logs which version won, and why. It logs keys and agents, but never values.
+  public init(
+    strategy: ResolutionStrategy, driftBound: Int64 = 60_000, limits: ValueLimits = .default, logger: Logger?
+  ) {
     self.strategy = strategy
     self.driftBound = driftBound
     self.limits = limits
+    self.logger = logger
   }
 
-  /// Resolves versions that must all be of `key`.
+  /// Resolves versions of `key`. The time grows about linearly with the number of versions.
   ///
-  /// `lww` costs one pass and allocates nothing. `vector` compares every version with the undominated ones before it.
-  /// `crdt` sorts by agent.
-  ///
-  /// `time`: reported as `resolved_at`; it decides nothing.
+  /// - Parameters:
+  ///   - versions: at least one version, in any order.
+  ///   - key: the key that all versions must have.
+  ///   - time: is reported as `resolved_at` in the metadata. It does not affect the result.
+  /// - Throws: if there is no version, if the versions differ in their key or type, or if a value does not fit its type.
   public func resolve(
     _ versions: [StateVersion], for key: String, at time: Timestamp? = nil
   ) throws(ResolutionError) -> Resolution {
@@ -41,11 +56,13 @@ public struct ConflictResolver: Sendable {
       case .crdt: try joinSnapshots(versions, declared: declared)
       case .custom(let custom): try joinInputs(versions, custom)
       }
-    return Resolution(
+    let resolution = Resolution(
       inputs: versions, outcome: outcome, strategy: strategy, driftBound: driftBound, resolvedAt: time)
+    logger?.log(resolution)
+    return resolution
   }
 
-  /// Resolves versions of whatever key the first one has.
+  /// Resolves versions that all have the same key.
   public func resolve(
     _ versions: [StateVersion], at time: Timestamp? = nil
   ) throws(ResolutionError) -> Resolution {

@@ -2,7 +2,7 @@ import MoaiCRDT
 
 /// Rule §3.2.
 extension Resolution {
-  /// The result's own metadata and the report of this call. What an earlier resolution reported is replaced.
+  /// The result's metadata, with this resolution's report in place of any earlier one.
   public var metadata: StateObject {
     var metadata = Resolution.withoutReport(resolved.metadata)
     metadata = metadata.setting("resolution_strategy", to: StateValue(rule.name))
@@ -51,8 +51,8 @@ extension Resolution {
     return StateObject(ascending: fields.sorted { $0.name < $1.name })
   }
 
-  /// By how many milliseconds what was chosen by timestamp is ahead of everything it was chosen from, where that is more than the
-  /// drift bound (rule §3.4): a clock that runs ahead wins every time, and this is where it shows.
+  /// The milliseconds by which the winner is newer than all other versions, if that exceeds the resolver's
+  /// ``ConflictResolver/driftBound``. An agent whose clock runs fast wins every time, and this reveals it.
   public var skew: Int64? {
     let chosen: Timestamp
     let others: [Timestamp]
@@ -75,7 +75,7 @@ extension Resolution {
     return skew > driftBound ? skew : nil
   }
 
-  /// The type that contributions are seen as where nobody declared one.
+  /// The type that the strategy `crdt` has inferred from the values, if no version declared one.
   public var inferredType: CRDTType? {
     guard case .crdt = strategy, case .crdt(let state) = resolved.crdtState, state.declared == nil else { return nil }
     return state.type

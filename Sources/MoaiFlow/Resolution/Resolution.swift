@@ -1,16 +1,16 @@
 import MoaiCRDT
 
-/// What a resolution came to. It keeps the inputs and decides nothing more; the report is made when it is asked for.
+/// The result of resolving versions: the ``value``, and which versions it has ``discarded``.
 public struct Resolution: Sendable {
   enum Outcome: Sendable {
-    /// The join is what this input says.
+    /// The result equals this input.
     case input(Int)
-    /// Writes that are nobody's version together; `version` is the number of the version that they become.
+    /// Concurrent writes that no single input has. `version` is the number of the result.
     case written(VectorState, clock: VectorClock<UTF8String>, version: Int64)
     indirect case joined(StateVersion)
   }
 
-  /// By which rule the value came about: `resolution_strategy` in the metadata.
+  /// The rule that produced the value. The metadata has its name as `resolution_strategy`.
   public enum Rule: Hashable, Sendable {
     case lww
     /// One write has seen all others.
@@ -37,12 +37,12 @@ public struct Resolution: Sendable {
   let driftBound: Int64
   let resolvedAt: Timestamp?
 
-  /// The index of the input that is the result; nil where the join is none of them.
+  /// The index of the input that won. Nil if the result combines several inputs.
   public var inputIndex: Int? {
     if case .input(let index) = outcome { index } else { nil }
   }
 
-  /// The result without the report of this call: an input exactly as it was given, or the join.
+  /// The input that won, exactly as it was given, or else the merged version. Its metadata has no report.
   public var resolved: StateVersion {
     switch outcome {
     case .input(let index): inputs[index]
@@ -55,7 +55,7 @@ public struct Resolution: Sendable {
     }
   }
 
-  /// The result with the report of this call in its metadata (rule §3.2).
+  /// The result, with a report in its metadata. Pass it to a later resolution to merge more versions.
   public var version: StateVersion {
     resolved.with(metadata: metadata)
   }

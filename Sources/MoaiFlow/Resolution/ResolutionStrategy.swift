@@ -1,17 +1,18 @@
-/// By which rule versions of one key become one (section 3 of the rules).
+/// How a ``ConflictResolver`` merges the versions of a key.
 public enum ResolutionStrategy: Sendable {
-  /// The newest version wins, whole (rule §3.5). Every other write is lost: for values that are always written whole,
-  /// by agents whose clocks can be trusted.
+  /// Last write wins: the newest version is kept, and all others are lost. Use it for values that are always written
+  /// whole, by agents whose clocks agree.
   case lww
-  /// What was written in knowledge of another version replaces it; of concurrent versions the newest is shown and the
-  /// others are kept as siblings (rule §3.6).
+  /// Vector clocks: a version replaces those that its author had seen. Of concurrent versions, the newest is the value
+  /// and the others are its siblings.
   case vector
-  /// Every agent contributes its newest value, and the type says how the contributions are seen as one (rule §3.7).
+  /// Combines each agent's newest value by the key's ``CRDTType``. Counters add up, sets form their union, and maps
+  /// merge by field.
   case crdt
-  /// A function of the caller's own (rule §3.8).
+  /// Your own function.
   case custom(CustomStrategy)
 
-  /// `lww`, `vector` or `crdt`.
+  /// Returns nil unless the name is `lww`, `vector` or `crdt`.
   public init?(name: String) {
     switch name {
     case "lww": self = .lww
@@ -31,20 +32,21 @@ public enum ResolutionStrategy: Sendable {
   }
 }
 
-/// A named pure function from the distinct inputs, in canonical order, to a value (rule §3.8).
+/// A named function that merges distinct versions into a value.
 ///
-/// The result carries the inputs, so a later join applies the function to all of them again: resolving in steps gives
-/// what resolving at once gives, as long as the function depends on its argument alone.
+/// The function must depend only on its argument. A result carries its inputs, so a later resolution calls the function
+/// with all of them again.
 public struct CustomStrategy: Sendable {
-  /// Most distinct inputs that a result carries. More is an error: dropping some would make the result depend on the
-  /// order of joins.
+  /// The most distinct versions that a result carries. More is an error, because dropping some would make the result
+  /// depend on their order.
   public static let maxInputs = 64
 
   public let name: String
   let decide: @Sendable ([StateVersion]) -> StateValue
 
-  /// `decide`: is given at least two versions, ascending by the order of rule §3.4. A value over the limits
-  /// makes the resolution fail.
+  /// - Parameters:
+  ///   - name: identifies the strategy in its results.
+  ///   - decide: gets at least two versions, oldest first. The resolution fails if its value exceeds the limits.
   public init(name: String, decide: @escaping @Sendable ([StateVersion]) -> StateValue) {
     self.name = name
     self.decide = decide

@@ -1,4 +1,6 @@
-/// Shared state as anybody may read it. Writing takes a name: ``SwarmMember/state``.
+import Logging
+
+/// Reads shared state. To write, use a member's ``SwarmMember/state``.
 public struct StateReader: StateAccess {
   public let connection: any SwarmConnection
   public let coordinator: any Coordinator
@@ -9,17 +11,19 @@ public struct StateReader: StateAccess {
   }
 }
 
-/// What readers and writers of shared state have in common.
+/// The reads and syncs that ``StateReader`` and ``StateSynchronizer`` share.
 public protocol StateAccess: Sendable {
   var connection: any SwarmConnection { get }
   var coordinator: any Coordinator { get }
 }
 
 extension StateAccess {
-  /// The key's value with its author, time and revision; nil if the key is absent. Sees every write that was answered
-  /// before the call.
+  private var syncLogger: Logger? { (self as? StateSynchronizer)?.logger ?? (connection as? Swarm)?.options.logger }
+
+  /// Reads a key's value with its author, time and revision. Returns nil if the key is absent.
   ///
-  /// `revision`: the value as it was then, from the journal: O(history).
+  /// The read sees every write that was confirmed before the call. With `revision`, it returns the value at that
+  /// revision, which takes a replay of the key's history.
   public func read(_ key: String, at revision: RevisionReference? = nil) async throws(SwarmError) -> StateReading? {
     try await connection.reading(of: try StateKey(checking: key), at: revision)
   }
@@ -36,10 +40,12 @@ extension StateAccess {
     return page
   }
 
-  /// One page of what changed after `since`: each key once, deletions included, in the order of its last revision
-  /// (rule §5.3). The cost depends on what changed, not on what exists.
+  /// Runs a delta sync: returns one page of the keys that have changed, including deleted ones.
+  ///
+  /// Each key appears once, in the order of its last change. The cost depends on the changes, not on the swarm's size.
   public func changes(_ query: ChangesQuery) async throws(SwarmError) -> ChangesPage {
     guard case .changes(let page) = try await connection.answer(.changes(query)) else { connection.mismatch() }
+    syncLogger?.debug("Finished delta sync", metadata: ["keys": "\(page.changes.count)", "revision": "\(page.head)"])
     return page
   }
 
@@ -58,20 +64,22 @@ extension StateAccess {
     try await changes(ChangesQuery(since: .after(.revision(revision)), asValues: true))
   }
 
-  /// What changed after `since` and whatever changes from now on, without an end (rule §5.4). Without a place it begins with
-  /// all that is there; `.head` is for what comes only.
+  /// Delivers the changes after `since`, and then each new change.
+  ///
+  /// By default, it begins with all existing keys. Pass `.head` to get only new changes.
   public func follow(since: ChangesStart = .beginning, prefix: String = "") -> ChangeFeed {
     connection.follow(since: since, matching: KeyFilter(prefix: prefix))
   }
 
-  /// Full sync (rule §5.1): asks every agent with an open session for what it has of the key, merges the answers as
-  /// those agents' writes, and tells everybody the result. Returns when the last answer is in.
+  /// Runs a full sync: asks each agent for its value of a key, merges the answers, and sends everyone the result.
+  ///
+  /// Each answer is stored as a write of its agent. The call returns when all agents have answered, or after `timeout`.
   ///
   /// * `strategy`: how the agents' values of a new key merge, unless it has a policy. Nil selects the strategy of the
   ///   synchronizer's resolver, or else `lww`. A custom strategy is refused.
-  /// * `quorum`: answers that are needed; nil: more than half of those asked. With nil, a sync that has its quorum
-  ///   does not wait for disconnected copies.
-  /// * `id`: matches answers to this sync; the same id twice writes no answer twice.
+  /// * `quorum`: the number of answers that the sync needs. Nil means more than half of the agents, and then a sync that
+  ///   has its quorum does not wait for disconnected copies.
+  /// * `id`: makes a retry safe, because a sync with the same ID writes no answer twice.
   /// - Throws: `.quorumNotReached` with the report, or `.cancelled`. If too few agents answered, no answer is
   ///   written. The edits of synchronized copies stay in any case.
   @discardableResult
@@ -84,9 +92,22 @@ extension StateAccess {
       throw .invalid(
         field: "/strategy", "a stored key cannot use the custom strategy \(custom.name); use lww, vector or crdt")
     }
-    return try await connection.synchronize(
-      try StateKey(checking: key), timeout: timeout, quorum: quorum, id: id ?? .random(), through: coordinator,
-      clock: clock)
+    let key = try StateKey(checking: key)
+    let logger = syncLogger
+    logger?.debug("Starting full sync", metadata: ["key": "\(key)"])
+    do {
+      let report = try await connection.synchronize(
+        key, timeout: timeout, quorum: quorum, id: id ?? .random(), through: coordinator, clock: clock)
+      logger?.log(report, hasQuorum: true)
+      return report
+    } catch {
+      if case .quorumNotReached(let report) = error {
+        logger?.log(report, hasQuorum: false)
+      } else {
+        logger?.warning("Full sync failed", metadata: ["key": "\(key)"])
+      }
+      throw error
+    }
   }
 
   /// Runs a full sync with the default strategy.

@@ -1,9 +1,17 @@
+public import Logging
 import MoaiCRDT
 
-/// Shared state as a member reads and writes it.
+/// Reads and writes shared state as one agent, and synchronizes it with the other agents.
 ///
-/// Every write names what it had seen: by default everything, else the `base` that its reader was given. Writes that
-/// had not seen each other are merged by the key's type, and each returns whom it overwrote.
+/// Get one as a member's `state`, or build one from a coordinator.
+///
+/// * To edit a document live, open it with ``shared(_:initial:store:)``.
+/// * To write a counter, set, map or register, call ``increment(_:by:id:)``, `add`, `put` or `set`.
+/// * To collect the values that agents hold themselves, run a full sync with `synchronize`.
+/// * To catch up after a disconnection, run a delta sync with `changes(since:)`.
+///
+/// A write assumes that you have seen the current value, unless you pass the cursor of your last read as `base`.
+/// Concurrent writes merge by the key's type, and each result names the agents whose writes it has overwritten.
 public struct StateSynchronizer: StateAccess {
   public let connection: any SwarmConnection
   public let coordinator: any Coordinator
@@ -12,6 +20,7 @@ public struct StateSynchronizer: StateAccess {
   public let via: AgentID?
   /// Decides how a full sync merges the agents' values of a new key. Nil for a member's `state`.
   public private(set) var resolver: ConflictResolver?
+  private(set) var logger: Logger?
 
   /// Creates a synchronizer that asks the agents of `coordinator`, and stores the results in `memory`.
   ///
@@ -23,8 +32,16 @@ public struct StateSynchronizer: StateAccess {
   /// The resolver's strategy chooses the type and strategy of a key that a full sync creates, unless the key has a
   /// policy. A full sync refuses a custom strategy. With a hub, pass a member's `state.coordinator` and `memory`.
   public init(coordinator: any Coordinator, memory: MemoryProvider, resolver: ConflictResolver) {
+    self.init(coordinator: coordinator, memory: memory, resolver: resolver, logger: resolver.logger)
+  }
+
+  /// Creates a synchronizer that logs each full sync, with its conflicts and its missing agents, but without values.
+  ///
+  /// Without this argument, a synchronizer uses the logger of its resolver, or else that of its swarm.
+  public init(coordinator: any Coordinator, memory: MemoryProvider, resolver: ConflictResolver, logger: Logger?) {
     self.init(connection: memory.connection, coordinator: coordinator, agent: memory.agent, via: memory.via)
     self.resolver = resolver
+    self.logger = logger
   }
 
   package init(
@@ -36,7 +53,7 @@ public struct StateSynchronizer: StateAccess {
     self.via = via
   }
 
-  /// Adds to this agent's increments of a counter.
+  /// Adds an amount to a counter. Concurrent increments all count.
   @discardableResult
   public func increment(_ key: String, by amount: Int64 = 1, id: CommandID? = nil) async throws(SwarmError) -> KeyResult
   {
@@ -49,7 +66,7 @@ public struct StateSynchronizer: StateAccess {
     try await write(key, .operations([.add(element)]), id: id)
   }
 
-  /// Removes an element from a set; an add that this writer had not seen at `base` survives.
+  /// Removes an element from a set. With `base`, the element stays if another agent has added it since.
   @discardableResult
   public func remove(
     _ element: StateValue, from key: String, base: Cursor? = nil, id: CommandID? = nil
@@ -57,7 +74,7 @@ public struct StateSynchronizer: StateAccess {
     try await write(key, .operations([.remove(element)]), base: base, id: id)
   }
 
-  /// Puts one field of a map; the others are not touched.
+  /// Sets one field of a map, and leaves the others as they are.
   @discardableResult
   public func put(
     _ value: StateValue, field: String, in key: String, base: Cursor? = nil, id: CommandID? = nil
@@ -73,8 +90,10 @@ public struct StateSynchronizer: StateAccess {
     try await write(key, .operations([.removeField(UTF8String(field))]), base: base, id: id)
   }
 
-  /// Writes a whole value (rule §4.4). Over a set or map it adds and puts; with `base` it also removes what the writer
-  /// saw then and left out now, and touches nothing that the writer did not change.
+  /// Writes a key's whole value.
+  ///
+  /// In a set or map, it only adds elements and sets fields. With `base`, it writes your changes since that read instead,
+  /// including removals.
   @discardableResult
   public func set(
     _ key: String, to value: StateValue, base: Cursor? = nil, ifRevision: Revision? = nil, type: CRDTType? = nil,
@@ -86,8 +105,7 @@ public struct StateSynchronizer: StateAccess {
     return try await perform([write], id: id)[0]
   }
 
-  /// Removes the key with everything in it; with `base` only what the writer had seen then (rule §4.8): if somebody
-  /// wrote since, the key stays with that.
+  /// Deletes a key. With `base`, it removes only what you had read, so the key keeps any later writes.
   @discardableResult
   public func delete(
     _ key: String, base: Cursor? = nil, ifRevision: Revision? = nil, id: CommandID? = nil
@@ -98,9 +116,9 @@ public struct StateSynchronizer: StateAccess {
     return try await perform([write], id: id)[0]
   }
 
-  /// Several writes in one entry: all or nothing (rule §4.5). One result per write, in order.
+  /// Makes several writes atomically, and returns their results in order.
   ///
-  /// - Throws: `.refused` if one of them is refused; then none was made.
+  /// - Throws: `.refused` if any write is refused. Nothing is written then.
   @discardableResult
   public func perform(_ writes: [WriteRequest], id: CommandID? = nil) async throws(SwarmError) -> [KeyResult] {
     let outcome = try await connection.perform(Request(author: agent, via: via, id: id, body: .write(writes)))
@@ -111,11 +129,11 @@ public struct StateSynchronizer: StateAccess {
     }
   }
 
-  /// Makes one operation, and returns the key as it left it: what others write later, however soon, does not stand there.
+  /// Applies one operation, and returns the key's value directly after it, without any later write.
   ///
   ///     let hits = try await alice.state.apply(.increment(1), to: "hits").value
   ///
-  /// Costs the size of the key's value, which the methods above do not read.
+  /// The cost grows with the size of the value, which the other writes do not read.
   @discardableResult
   public func apply(
     _ operation: StateOperation, to key: String, base: Cursor? = nil, id: CommandID? = nil
@@ -124,7 +142,7 @@ public struct StateSynchronizer: StateAccess {
       WriteRequest(try StateKey(checking: key), .operations([operation]), base: base.map { .cursor($0) }), id: id)
   }
 
-  /// Makes one write of any kind, and returns the key as it left it.
+  /// Makes one write of any kind, and returns the key's value directly after it.
   @discardableResult
   public func apply(_ write: WriteRequest, id: CommandID? = nil) async throws(SwarmError) -> WrittenKey {
     try await connection.write(write, as: agent, via: via, id: id)

@@ -1,5 +1,9 @@
-/// The numbers of one swarm in one process. All have defaults that suit a laptop.
+public import Logging
+
+/// The options of an embedded swarm. The defaults suit a laptop.
 public struct SwarmOptions: Sendable {
+  /// Receives conflicts, full syncs, and failed agents and tasks, with keys and agents as metadata, but never values.
+  public var logger: Logger?
   /// Commands that wait for the journal at most; one more is refused with `busy`. Raising it costs memory under
   /// overload and makes everybody wait longer; lowering it refuses bursts.
   public var pendingEntries = 65_536
@@ -114,5 +118,11 @@ public struct SwarmOptions: Sendable {
     self.init(
       makeCommandID: { .random() }, monotonicMilliseconds: { SystemTime.monotonicMilliseconds },
       wallMilliseconds: { SystemTime.wallMilliseconds })
+  }
+
+  /// The default options, with a ``logger``.
+  public init(logger: Logger?) {
+    self.init()
+    self.logger = logger
   }
 }
