@@ -53,6 +53,20 @@ public struct AgentPresence: Sendable {
     return incarnation
   }
 
+  /// Registers the agent with its capabilities and its heartbeat interval. An omitted argument keeps its earlier value.
+  ///
+  ///     try await bob.presence.register(capabilities: ["review"], interval: .seconds(5))
+  ///
+  /// The agent counts as failed after three intervals of silence. The interval is 100 ms to a day.
+  @_disfavoredOverload @discardableResult
+  public func register(
+    capabilities: [String]? = nil, interval: Duration? = nil, weight: Int64? = nil, id: CommandID? = nil
+  ) async throws(SwarmError) -> Revision {
+    let profile = AgentProfile.Change(
+      capabilities: capabilities, weight: weight, heartbeatInterval: interval?.milliseconds)
+    return try await register(profile, id: id)
+  }
+
   /// Leaves the swarm.
   ///
   /// - Throws: `.refused` if it is not registered.

@@ -1,11 +1,11 @@
 public import MoaiCRDT
 
-/// One agent's version of a shared value (rule §2.2): what is compared, joined and returned by ``ConflictResolver``.
+/// One agent's version of a key. A ``ConflictResolver`` takes and returns versions.
 ///
 ///     let mine = try StateVersion(
 ///       key: "tasks", value: ["task-1"], version: 3, timestamp: .now, agent: "alice", crdtType: .set)
 ///
-/// A version cannot be built in an invalid state: every initialiser checks, and names the field that is to blame.
+/// Each initializer validates its arguments, and its error names the invalid field.
 public struct StateVersion: Hashable, Sendable {
   public let key: StateKey
   public let value: StateValue
@@ -16,13 +16,13 @@ public struct StateVersion: Hashable, Sendable {
   /// Any text of 1 to 512 bytes; not limited to the names of registered agents.
   public let agent: UTF8String
   public let vectorClock: VectorClock<UTF8String>?
-  /// As declared by the writer; nil where nobody declared one, also where a type was inferred.
+  /// The type that the writer declared. It is nil if the resolver inferred the type.
   public let crdtType: CRDTType?
-  /// What was joined, where this version is the result of a join that is none of its inputs.
+  /// The inputs that this version has merged, which later resolutions need. Nil for an agent's own version.
   public let crdtState: ResolutionState?
   public let metadata: StateObject
 
-  /// The concurrent writes that last-writer-wins did not show (rule §3.6), greatest first.
+  /// With the strategy `vector`, the concurrent writes other than the value, newest first.
   public var siblings: ArraySlice<VectorState.Element> {
     if case .vector(let state) = crdtState { state.siblings } else { [] }
   }
