@@ -36,6 +36,25 @@ import Testing
     }
   }
 
+  @Test func aClaimForACapabilityTakesOnlyItsTasks() async throws {
+    try await inBothPlaces { tasks in
+      try await tasks.add(payload: 1)
+      let task = try await tasks.add(payload: 2, requiredCapabilities: ["review"])
+      #expect(try await tasks.claim(4, capability: "review").map(\.task) == [task])
+      #expect(try await tasks.claim(4, capability: "review").isEmpty)
+      await #expect(throws: SwarmError.self) { try await tasks.claim(capability: "") }
+    }
+  }
+
+  @Test func aListeningAgentVotesByItsReply() async throws {
+    let hub = try HubProcess()
+    let ann = try HubClient(hub.url).swarm().join(as: "ann")
+    try await ann.presence.register(interval: .seconds(3_600))
+    let session = Task { try await ann.listen { _ in .vote(.for) } }
+    defer { session.cancel() }
+    #expect(try await ann.consensus.decide("Ship it", timeout: .seconds(600)).decision == .approved)
+  }
+
   @Test func aTraceContextReachesTheClaimAndDoesNotBreakARetry() async throws {
     try await inBothPlaces { tasks in
       for parent in ["first", "second"] {

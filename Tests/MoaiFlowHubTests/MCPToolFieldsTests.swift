@@ -15,7 +15,7 @@ import Testing
     "state_sync": ["all", "quorum", "strategy"], "memory_store": ["persistent"],
     "propose": ["f", "fallback", "participation"],
     "vote": ["signature"], "send_message": ["reply_within_ms", "routed"], "read_inbox": ["reply_to"],
-    "task_claim": ["separate_files"], "reserve": ["scope"], "task_complete": ["checks"],
+    "task_claim": ["separate_files", "capability"], "reserve": ["scope"], "task_complete": ["checks"],
   ]
   /// Arguments that a tool's handler uses itself.
   private static let handled: [String: Set<String>] = [

@@ -88,11 +88,12 @@ extension AgentProfile.Change {
     guard capabilities.count <= capabilityLimit else {
       throw .invalid(field: field, "must have at most \(capabilityLimit) elements, not \(capabilities.count)")
     }
-    for (index, capability) in capabilities.enumerated() {
-      guard capabilityBytes ~= capability.utf8.count, capability.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7F }) else {
-        throw .invalid(
-          field: "\(field)/\(index)", "must have 1 to \(capabilityBytes.upperBound) bytes and no control characters")
-      }
+    for (index, capability) in capabilities.enumerated() { try check(capability: capability, "\(field)/\(index)") }
+  }
+
+  static func check(capability: String, _ field: @autoclosure () -> String) throws(SwarmError) {
+    guard capabilityBytes ~= capability.utf8.count, capability.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7F }) else {
+      throw .invalid(field: field(), "must have 1 to \(capabilityBytes.upperBound) bytes and no control characters")
     }
   }
 

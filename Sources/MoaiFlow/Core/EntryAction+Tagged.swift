@@ -10,6 +10,7 @@ extension Entry.Action {
     case approval = 4
     case suspension = 5
     case erasure = 6
+    case selectiveClaim = 7
   }
 
   /// The optional terms of a write.
@@ -63,6 +64,10 @@ extension Entry.Action {
     case .erasure(let erasure):
       begin(.erasure)
       erasure.encode(into: &writer)
+    case .selectiveClaim(let command, let capability):
+      begin(.selectiveClaim)
+      command.encode(into: &writer)
+      writer.string(capability.string)
     case .command, .conflict, .copies, .settingsChange, .notificationClaim, .agentSweep:
       preconditionFailure("this action has an earlier version")
     }
@@ -86,6 +91,9 @@ extension Entry.Action {
     case .approval: self = .approval(try Command(from: &reader), try ApprovalPlan(from: &reader))
     case .suspension: self = .copies(.suspend(try reader.copyIDs(), stream: try reader.fixed64("copy.stream")), nil)
     case .erasure: self = .erasure(try Erasure(from: &reader))
+    case .selectiveClaim:
+      let command = try Command(from: &reader)
+      self = .selectiveClaim(command, capability: UTF8String(try reader.string("claim.capability")))
     case nil: throw reader.failure(.malformed("\(number) is not an action"), "entry.action")
     }
     guard flags == Flags(of: self), fitsItsCommand else {
@@ -99,6 +107,8 @@ extension Entry.Action {
     case .submission(.consensus(.propose(let specification, let writes, _), _), let changes):
       changes.count == 1 && changes[0] != nil && writes.isEmpty && specification.allowsChange
     case .submission(.question(.ask(let question, _), _), let changes): changes.count == question.choices.count
+    case .selectiveClaim(.task(.claim, _), let capability):
+      (try? AgentProfile.Change.check(capability: capability.string, "")) != nil
     case .approval(.consensus(.propose, _), _), .approval(.question(.ask, _), _): false
     case .approval(.consensus, _), .approval(.question, _), .failedCheck, .copies, .erasure: true
     default: false

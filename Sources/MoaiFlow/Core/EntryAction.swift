@@ -23,6 +23,8 @@ extension Entry {
     indirect case submission(Command, [PendingChange?])
     /// A vote, an answer or a decision that approves a change, with the planned result of that change.
     indirect case approval(Command, ApprovalPlan)
+    /// A worker's claim of the tasks that require a capability (rule §9.2).
+    indirect case selectiveClaim(Command, capability: UTF8String)
     /// Moves the horizon, and removes earlier content from the state (rule §6.7).
     case erasure(Erasure)
     /// Claims a notification by using up its command ID, so that only one process delivers it.
@@ -55,7 +57,7 @@ extension Entry.Action {
   var releasedCommand: Command {
     switch self {
     case .command(let command), .write(let command, _), .settingsChange(let command, _),
-      .submission(let command, _), .approval(let command, _):
+      .submission(let command, _), .approval(let command, _), .selectiveClaim(let command, _):
       command
     case .erasure(let erasure): .journal(.trim(to: erasure.horizon))
     case .conflict(let conflict): .state(.write(conflict.checks))
@@ -69,7 +71,9 @@ extension Entry.Action {
     case .write(_, let terms): terms.copyEdit
     case .conflict(let conflict): conflict.copyEdit
     case .copies(_, let edit): edit
-    case .command, .settingsChange, .failedCheck, .submission, .approval, .erasure, .notificationClaim, .agentSweep: nil
+    case .command, .settingsChange, .failedCheck, .submission, .approval, .selectiveClaim, .erasure, .notificationClaim,
+      .agentSweep:
+      nil
     }
   }
 
@@ -78,7 +82,8 @@ extension Entry.Action {
     switch self {
     case .write(_, let terms): terms.settles
     case .conflict(let conflict): conflict.replaces
-    case .command, .copies, .settingsChange, .failedCheck, .submission, .approval, .erasure, .notificationClaim,
+    case .command, .copies, .settingsChange, .failedCheck, .submission, .approval, .selectiveClaim, .erasure,
+      .notificationClaim,
       .agentSweep:
       nil
     }
@@ -86,6 +91,7 @@ extension Entry.Action {
 
   /// The changes that the entry submits for approval.
   var pendingChanges: [PendingChange?] { if case .submission(_, let changes) = self { changes } else { [] } }
+  var claimedCapability: UTF8String? { if case .selectiveClaim(_, let capability) = self { capability } else { nil } }
   var approvalPlan: ApprovalPlan? { if case .approval(_, let plan) = self { plan } else { nil } }
 }
 

@@ -146,7 +146,7 @@ extension Entry.Action {
     case .copies(.suspend, _): return Entry.taggedVersion
     case .copies, .agentSweep: return Entry.copyRulesVersion
     case .settingsChange: return Entry.settingsChangeVersion
-    case .failedCheck, .submission, .approval, .erasure: return Entry.taggedVersion
+    case .failedCheck, .submission, .approval, .selectiveClaim, .erasure: return Entry.taggedVersion
     case .notificationClaim: return 0
     }
   }
@@ -168,7 +168,8 @@ extension Entry.Action {
     case .write(_, let terms): verdicts = terms.verdicts
     case .conflict(let recorded): conflict = recorded
     case .copies(let command, _): copyCommand = command
-    case .command, .settingsChange, .failedCheck, .submission, .approval, .erasure, .notificationClaim, .agentSweep:
+    case .command, .settingsChange, .failedCheck, .submission, .approval, .selectiveClaim, .erasure, .notificationClaim,
+      .agentSweep:
       break
     }
     writer.optionalRevision(settles)

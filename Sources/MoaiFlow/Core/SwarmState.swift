@@ -189,7 +189,7 @@ package struct SwarmState: Sendable {
       case .approval(let command, let plan):
         try state.require(plan.premises)
         return try execute(command, of: entry, in: &transaction, expired: expired, event: &event)
-      case .command(let command), .submission(let command, _):
+      case .command(let command), .submission(let command, _), .selectiveClaim(let command, _):
         return try execute(command, of: entry, in: &transaction, expired: expired, event: &event)
       case .write(let command, let terms):
         try state.require(terms.checks)

@@ -67,7 +67,9 @@ extension Entry {
     switch action {
     case .command(let command), .write(let command, _): command.facet.writes
     case .conflict(let conflict): conflict.checks
-    case .copies, .settingsChange, .failedCheck, .submission, .approval, .erasure, .notificationClaim, .agentSweep: []
+    case .copies, .settingsChange, .failedCheck, .submission, .approval, .selectiveClaim, .erasure, .notificationClaim,
+      .agentSweep:
+      []
     }
   }
 }

@@ -8,6 +8,7 @@ struct ClaimOperation: LocalOperation {
   private let command: TaskCommand
   private let lease: Int64
   private let separatesFiles: Bool
+  private let capability: UTF8String?
   private let hash: UInt64
   private let id: CommandID
   /// An empty attempt is recorded as an outcome, so each attempt needs its own command ID.
@@ -22,15 +23,19 @@ struct ClaimOperation: LocalOperation {
 
   /// - Throws: `.invalid` if the count or the lease duration is out of range.
   init(
-    _ count: Int, leaseMilliseconds: Int64, separatingFiles: Bool = false, as agent: AgentID, via: AgentID?,
+    _ count: Int, leaseMilliseconds: Int64, separatingFiles: Bool = false, capability: String? = nil, as agent: AgentID,
+    via: AgentID?,
     id: CommandID
   ) throws(SwarmError) {
     command = .claim(count: count, leaseMilliseconds: leaseMilliseconds)
     try command.check()
     lease = leaseMilliseconds
-    separatesFiles = separatingFiles
-    request = Request(
-      author: agent, via: via, id: id, form: separatingFiles ? "separate_files" : nil, body: .task(command))
+    if let capability { try AgentProfile.Change.check(capability: capability, "/capability") }
+    self.capability = capability.map { UTF8String($0) }
+    // Such an entry always has the rules for workers.
+    separatesFiles = separatingFiles || capability != nil
+    let form = capability.map { "capability/\($0)" } ?? (separatingFiles ? "separate_files" : nil)
+    request = Request(author: agent, via: via, id: id, form: form, body: .task(command))
     hash = request.hash()
     self.id = id
   }
@@ -72,16 +77,18 @@ struct ClaimOperation: LocalOperation {
     }
     // A new call recovers a failed agent. An agent that was declared failed while it waited must call again.
     if !hasWaited || swarm.core.roster[agent]?.failure == nil, swarm.lastClaimableAt > vainAt,
-      swarm.core.hasTask(for: agent, separatingFiles: separatesFiles)
+      swarm.core.hasTask(for: agent, separatingFiles: separatesFiles, selecting: capability)
     {
       let (id, command) = (id.attempt(attempt), Command.task(command, swarm.epoch))
       let entry = Entry(author: agent, via: request.via, id: id, requestHash: hash, command: command)
+      if let capability { return .append(entry.planned(as: .selectiveClaim(command, capability: capability))) }
       return .append(entry.followingWorkerRules(if: separatesFiles))
     }
     swarm.idle.add(agent, at: swarm.instant.monotonic)
     return .wait(
-      .init(key: .tasks) { [separatesFiles] core, _ in
-        core.roster[agent]?.failure == nil && core.hasTask(for: agent, separatingFiles: separatesFiles)
+      .init(key: .tasks) { [separatesFiles, capability] core, _ in
+        core.roster[agent]?.failure == nil
+          && core.hasTask(for: agent, separatingFiles: separatesFiles, selecting: capability)
       })
   }
 

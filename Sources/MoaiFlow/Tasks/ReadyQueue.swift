@@ -65,11 +65,11 @@ struct ReadyQueue: Sendable {
   static func name(of agent: AgentID) -> UTF8String { UTF8String("\u{1}" + agent.name.string) }
   private static func isName(_ capability: UTF8String) -> Bool { capability.string.utf8.first == 1 }
 
-  /// The first task that an agent with these capabilities can do.
-  mutating func first(for capabilities: Set<UTF8String>, in order: ClaimOrder, where isReady: Readiness) -> Front? {
+  /// The first task that a claim can take.
+  mutating func first(for claimant: Claimant, in order: ClaimOrder, where isReady: Readiness) -> Front? {
     var best: Front?
-    for owner in [nil, capabilities.first(where: ReadyQueue.isName)] {
-      for group in Array((queues[owner] ?? [:]).keys) where group.required.allSatisfy(capabilities.contains) {
+    for owner in [nil, claimant.capabilities.first(where: ReadyQueue.isName)] {
+      for group in Array((queues[owner] ?? [:]).keys) where claimant.accepts(group.required) {
         guard let head = queues[owner]?[group]?.first(where: { isReady($0, group.priority, $1) }) else {
           removeIfEmpty(group, of: owner)
           continue
@@ -112,6 +112,22 @@ struct ReadyQueue: Sendable {
   private mutating func removeIfEmpty(_ group: Group, of owner: UTF8String?) {
     if queues[owner]?[group]?.isEmpty == true { queues[owner]?[group] = nil }
     if queues[owner]?.isEmpty == true { queues[owner] = nil }
+  }
+}
+
+/// Which tasks a claim can take.
+struct Claimant: Sendable {
+  let capabilities: Set<UTF8String>
+  private let selection: UTF8String?
+
+  /// - Parameter selection: if set, the agent counts as having this capability, and takes only tasks that require it.
+  init(_ capabilities: Set<UTF8String>, selecting selection: UTF8String? = nil) {
+    self.capabilities = selection.map { capabilities.union([$0]) } ?? capabilities
+    self.selection = selection
+  }
+
+  func accepts(_ required: [UTF8String]) -> Bool {
+    required.allSatisfy(capabilities.contains) && selection.map(required.contains) != false
   }
 }
 

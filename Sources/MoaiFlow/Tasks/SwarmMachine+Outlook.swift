@@ -1,7 +1,9 @@
 import MoaiCRDT
 
 extension SwarmMachine {
-  func outlook(for agent: AgentID, separatingFiles: Bool = false) -> TaskOutlook {
+  func outlook(for agent: AgentID, separatingFiles: Bool = false, selecting capability: UTF8String? = nil)
+    -> TaskOutlook
+  {
     let tasks = core.tasks
     let awaited = tasks.held.filter { $0.key != agent }.values.joined().map { (waiting: tasks.awaiting($0), task: $0) }
     let first = awaited.sorted { ($1.waiting, $0.task) < ($0.waiting, $1.task) }.prefix(TaskOutlook.holdingLimit)
@@ -12,7 +14,8 @@ extension SwarmMachine {
         silence: health.standing(of: holder, at: instant.monotonic)?.silence, waiting: waiting)
     }
     func count(_ state: TaskState) -> Int { tasks.counts[state] ?? 0 }
-    let (reasons, fileHolder, absentAssignee) = core.reasonsAgainstTasks(for: agent, separatingFiles: separatingFiles)
+    let (reasons, fileHolder, absentAssignee) = core.reasonsAgainstTasks(
+      for: agent, separatingFiles: separatingFiles, selecting: capability)
     return TaskOutlook(
       ready: count(.ready), held: count(.leased), waiting: count(.waiting), blocked: count(.blocked),
       dead: count(.dead), completed: count(.completed), reasons: reasons, fileHolder: fileHolder, holdings: holdings,
@@ -70,7 +73,7 @@ extension SwarmMachine {
 
 extension Swarm {
   /// Why a claim found nothing.
-  package func outlook(for agent: AgentID, separatingFiles: Bool) -> TaskOutlook {
-    step { $0.outlook(for: agent, separatingFiles: separatingFiles) }
+  package func outlook(for agent: AgentID, separatingFiles: Bool, capability: String?) -> TaskOutlook {
+    step { $0.outlook(for: agent, separatingFiles: separatingFiles, selecting: capability.map { UTF8String($0) }) }
   }
 }

@@ -33,7 +33,8 @@ extension SwarmState {
       return (
         .task(
           tasks.claim(
-            count, for: entry.author, capabilities: capabilities, capacity: capacity, lease: lease,
+            count, for: entry.author, as: Claimant(capabilities, selecting: entry.action.claimedCapability),
+            capacity: capacity, lease: lease,
             in: entry.followsSessionRules ? claimOrder : .original,
             reserved: reservedByOthers(than: entry.author, separatingFiles: entry.followsWorkerRules),
             separatingFiles: entry.followsWorkerRules,
@@ -120,14 +121,18 @@ extension SwarmState {
   /// Whether a claim would get something now.
   ///
   /// - Parameter looks: see ``TaskTable/looks``.
-  mutating func hasTask(for agent: AgentID, separatingFiles: Bool = false, looks: Int = TaskTable.looks) -> Bool {
+  mutating func hasTask(
+    for agent: AgentID, separatingFiles: Bool = false, selecting capability: UTF8String? = nil,
+    looks: Int = TaskTable.looks
+  ) -> Bool {
     let (capabilities, capacity) = ability(of: agent)
-    guard let next = tasks.nextTask(for: agent, capabilities: capabilities, capacity: capacity, in: claimOrder) else {
+    let claimant = Claimant(capabilities, selecting: capability)
+    guard let next = tasks.nextTask(for: agent, as: claimant, capacity: capacity, in: claimOrder) else {
       return false
     }
     if tasks[next]?.specification.files.isEmpty != false { return true }
     let reserved = reservedByOthers(than: agent, separatingFiles: separatingFiles)
-    return reserved.isEmpty || tasks.hasFreeTask(for: capabilities, in: claimOrder, reserved: reserved, looks: looks)
+    return reserved.isEmpty || tasks.hasFreeTask(for: claimant, in: claimOrder, reserved: reserved, looks: looks)
   }
 
   private mutating func create(

@@ -134,6 +134,19 @@ public struct TaskAllocator: Sendable {
         clock: clock))
   }
 
+  /// Claims only tasks that require a capability. The agent need not be registered with it.
+  ///
+  /// The claim separates files, as a worker's claim does.
+  public func claim(
+    _ count: Int = 1, capability: String, lease: Duration = TaskAllocator.lease, waiting limit: Duration = .zero,
+    id: CommandID? = nil, clock: any Clock<Duration> = .continuous
+  ) async throws(SwarmError) -> [Lease] {
+    try await connection.run(
+      .claim(
+        count, lease: lease.milliseconds, capability: capability, timeout: limit, by: agent, via: via, id: id,
+        clock: clock))
+  }
+
   /// Takes one certain task, which must be ready.
   ///
   /// - Throws: `.refused(.task(.wrongState))` if it is not; `.notForAgent` if this agent cannot have it.

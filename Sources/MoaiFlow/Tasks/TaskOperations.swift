@@ -20,16 +20,20 @@ extension SwarmOperation {
     }
   }
 
-  static func claim(
-    _ count: Int, lease: Int64, separatingFiles: Bool = false, timeout: Duration, by agent: AgentID, via: AgentID?,
+  package static func claim(
+    _ count: Int, lease: Int64, separatingFiles: Bool = false, capability: String? = nil, timeout: Duration,
+    by agent: AgentID, via: AgentID?,
     id: CommandID?,
     clock: any Clock<Duration>
   ) -> Self where Value == [Lease] {
     Self(id: id, timeout: timeout, clock: clock) { id throws(SwarmError) in
-      try ClaimOperation(count, leaseMilliseconds: lease, separatingFiles: separatingFiles, as: agent, via: via, id: id)
+      try ClaimOperation(
+        count, leaseMilliseconds: lease, separatingFiles: separatingFiles, capability: capability, as: agent, via: via,
+        id: id)
     } request: {
       var fields = WireFields(["count": .int(Int64(count)), "lease_ms": .int(lease)])
       if separatingFiles { fields.add("separate_files", true) }
+      fields.add("capability", capability.map { StateValue($0) })
       return .post("tasks", "claim", by: agent, fields)
     } decode: {
       try $0.list("tasks", Lease.form.read)

@@ -125,10 +125,11 @@ extension TaskOutlook.Holding {
 extension SwarmState {
   /// Why an agent does not get the open tasks, and which agent holds files that a ready task needs.
   func reasonsAgainstTasks(
-    for agent: AgentID, separatingFiles: Bool
+    for agent: AgentID, separatingFiles: Bool, selecting capability: UTF8String? = nil
   ) -> (reasons: [TaskOutlook.Reason: Int], fileHolder: AgentID?, absentAssignee: AgentID?) {
     guard !tasks.demands.counts.isEmpty || !tasks.index.unready.isEmpty else { return ([:], nil, nil) }
     let (capabilities, capacity) = ability(of: agent)
+    let claimant = Claimant(capabilities, selecting: capability)
     let hasRoom = tasks.hasRoom(for: agent, capacity: capacity)
     let reserved = reservedByOthers(than: agent, separatingFiles: separatingFiles)
 
@@ -141,7 +142,7 @@ extension SwarmState {
         if hasGone { absentAssignee = min(absentAssignee ?? assignee, assignee) }
         return .assigned
       }
-      if !demand.capabilities.allSatisfy({ capabilities.contains(UTF8String($0)) }) { return .capabilities }
+      if !claimant.accepts(demand.capabilities.map { UTF8String($0) }) { return .capabilities }
       if !hasRoom { return .capacity }
       guard let holder = tasks.holder(of: demand.files, among: reserved) else { return nil }
       // A worker that stops when it is idle must know whether it waits for its own agent.

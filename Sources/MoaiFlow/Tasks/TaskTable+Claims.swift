@@ -4,7 +4,7 @@ import MoaiCRDT
 extension TaskTable {
   /// Gives an agent the first tasks that fit its capabilities and capacity. A task waits if its files are `reserved`.
   mutating func claim(
-    _ count: Int, for agent: AgentID, capabilities: Set<UTF8String>, capacity: Int64?, lease: Int64,
+    _ count: Int, for agent: AgentID, as claimant: Claimant, capacity: Int64?, lease: Int64,
     in order: ClaimOrder, reserved: [ReservationTable.Holding] = [], separatingFiles: Bool = false, _ moment: Moment,
     _ deadlines: inout Deadlines
   ) -> TaskOutcome {
@@ -12,7 +12,7 @@ extension TaskTable {
     var skipped: [ReadyQueue.Front] = []
     var reserved = reserved
     while claimed.count < min(count, room(for: agent, capacity: capacity)),
-      let front = first(for: capabilities, in: order)
+      let front = first(for: claimant, in: order)
     {
       if !reserved.isEmpty, holder(of: front.files, among: reserved) != nil {
         queue.skip(front)
@@ -78,9 +78,9 @@ extension TaskTable {
     return Int(clamping: capacity) > holds ? .max : 0
   }
 
-  mutating func first(for capabilities: Set<UTF8String>, in order: ClaimOrder) -> ReadyQueue.Front? {
+  mutating func first(for claimant: Claimant, in order: ClaimOrder) -> ReadyQueue.Front? {
     let tasks = tasks
-    return queue.first(for: capabilities, in: order) { TaskTable.isReady($0, $1, $2, in: tasks) }
+    return queue.first(for: claimant, in: order) { TaskTable.isReady($0, $1, $2, in: tasks) }
   }
 
   static func isReady(

@@ -8,11 +8,11 @@ extension TaskTable {
 
   /// Whether a ready task's files are free. It is also true if more than `looks` sets of files are reserved.
   mutating func hasFreeTask(
-    for capabilities: Set<UTF8String>, in order: ClaimOrder, reserved: [ReservationTable.Holding], looks: Int
+    for claimant: Claimant, in order: ClaimOrder, reserved: [ReservationTable.Holding], looks: Int
   ) -> Bool {
     var skipped: [ReadyQueue.Front] = []
     defer { queue.restore(skipped) }
-    while let front = first(for: capabilities, in: order) {
+    while let front = first(for: claimant, in: order) {
       guard skipped.count + 1 < looks, holder(of: front.files, among: reserved) != nil else { return true }
       queue.skip(front)
       skipped.append(front)
@@ -21,10 +21,10 @@ extension TaskTable {
   }
 
   /// The task that a claim would get first, unless its files are reserved.
-  mutating func nextTask(for agent: AgentID, capabilities: Set<UTF8String>, capacity: Int64?, in order: ClaimOrder)
+  mutating func nextTask(for agent: AgentID, as claimant: Claimant, capacity: Int64?, in order: ClaimOrder)
     -> TaskID?
   {
     guard (counts[.ready] ?? 0) > 0, room(for: agent, capacity: capacity) > 0 else { return nil }
-    return first(for: capabilities, in: order)?.task
+    return first(for: claimant, in: order)?.task
   }
 }

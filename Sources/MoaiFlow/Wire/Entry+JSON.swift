@@ -27,7 +27,7 @@ extension Entry {
     switch action {
     case .copies(let command, _): fields.add("copies", command.json)
     // Released programs read these as their released commands.
-    case .command, .write, .conflict, .settingsChange, .failedCheck, .submission, .approval, .erasure,
+    case .command, .write, .conflict, .settingsChange, .failedCheck, .submission, .approval, .selectiveClaim, .erasure,
       .notificationClaim,
       .agentSweep:
       fields.add(command.facet.name, command.facet.json)
@@ -36,6 +36,7 @@ extension Entry {
       fields.add("checks", .array(terms.checks.map(KeyRevision.form.json)))
     }
     if case .submission(_, let changes) = action { fields.add("changes", .array(changes.map { $0?.json ?? [] })) }
+    fields.add("capability", action.claimedCapability.map { .string($0) })
     fields.add("approved_writes", action.approvalPlan.map { .array($0.writes.map(\.json)) })
     fields.add("copy_id", action.copyEdit.map { StateValue($0.copy.description) })
     fields.add("settles", action.settles.map { .int($0) })
@@ -49,7 +50,8 @@ extension Entry {
   var summary: String {
     switch action {
     case .write(.replica(.delta(let delta)), _): delta.writes.map(\.summary).joined(separator: "; ")
-    case .command, .write, .conflict, .settingsChange, .submission, .approval, .erasure: command.summary
+    case .command, .write, .conflict, .settingsChange, .submission, .approval, .selectiveClaim, .erasure:
+      command.summary
     case .failedCheck(let key, _): "check \(key)"
     case .copies(let command, _): command.summary
     case .notificationClaim: "claim a notification"

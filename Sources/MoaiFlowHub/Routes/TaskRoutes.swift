@@ -101,7 +101,10 @@ extension Route {
     },
     Route(
       .post, "\(tasks)/claim", "Claim tasks under a lease; can wait if none is ready", needs: .write,
-      takes: [.number("count"), .number("lease_ms"), .number("wait_ms"), .flag("separate_files"), .author],
+      takes: [
+        .number("count"), .number("lease_ms"), .number("wait_ms"), .flag("separate_files"), .text("capability"),
+        .author,
+      ],
       answers: [.list("tasks", Lease.form.answered).required, .record("outlook", TaskOutlook.form.answered)]
     ) {
       request, hub in
@@ -112,14 +115,16 @@ extension Route {
       let wait = try body.integer("wait_ms", in: 0...Int64(longestWait), default: 0)
       let swarm = try await hub.swarm(of: request)
       let id = try request.commandID(of: author.agent)
-      let separatesFiles = try body.flag("separate_files")
+      let capability = try body.optional("capability").map { _ in try body.text("capability").string }
+      let separatesFiles = try body.flag("separate_files") || capability != nil
       let leases = try await request.waiting(upTo: .milliseconds(wait), in: swarm.name, of: hub) {
-        try await TaskAllocator(connection: swarm, agent: author.agent, via: author.via).claim(
-          Int(count), separatingFiles: separatesFiles, lease: .milliseconds(lease), waiting: .milliseconds(wait), id: id
-        )
+        try await swarm.run(
+          .claim(
+            Int(count), lease: lease, separatingFiles: separatesFiles, capability: capability,
+            timeout: .milliseconds(wait), by: author.agent, via: author.via, id: id, clock: .continuous))
       }
       guard leases.isEmpty else { return .json(["tasks": .array(leases.map(\.json))]) }
-      let outlook = await swarm.outlook(for: author.agent, separatingFiles: separatesFiles)
+      let outlook = await swarm.outlook(for: author.agent, separatingFiles: separatesFiles, capability: capability)
       return .json(["tasks": [], "outlook": outlook.json])
     },
     Route(

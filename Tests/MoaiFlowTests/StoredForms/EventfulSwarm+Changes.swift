@@ -42,3 +42,14 @@ extension EventfulSwarm {
     apply(answer, by: "pat", action: .approval(answer, stale))
   }
 }
+
+extension EventfulSwarm {
+  /// A swarm with a claim that skips a task without its capability.
+  init(selectiveClaims: Void) {
+    self.init(harness: CoreHarness())
+    for required in [[], ["review"]] {
+      apply(.task(.create(TaskSpecification(payload: 1, requiredCapabilities: required)), epoch))
+    }
+    apply(action: .selectiveClaim(.task(.claim(count: 2, leaseMilliseconds: 1_000), epoch), capability: "review"))
+  }
+}

@@ -52,11 +52,11 @@ import Testing
         let first = own.min { (waiting[$0].key, waiting[$0].task) < (waiting[$1].key, waiting[$1].task) }
         let expected = first.map { waiting.remove(at: $0).task }
         var skipped: [ReadyQueue.Front] = []
-        var front = queue.first(for: [ReadyQueue.name(of: agent)], in: order) { _, _, _ in true }
+        var front = queue.first(for: Claimant([ReadyQueue.name(of: agent)]), in: order) { _, _, _ in true }
         while let blocked = front, blocked.files == reserved {
           queue.skip(blocked)
           skipped.append(blocked)
-          front = queue.first(for: [ReadyQueue.name(of: agent)], in: order) { _, _, _ in true }
+          front = queue.first(for: Claimant([ReadyQueue.name(of: agent)]), in: order) { _, _, _ in true }
         }
         #expect(front?.task == expected)
         // One step for each assignee and priority, however many tasks wait for the file.

@@ -45,7 +45,8 @@ extension DocumentLink {
       self.init(revision: revision, author: entry.author, change: .rewind, previous: 0)
     case .command, .write: self.init(entry.writes.filter { $0.key == key }, by: entry.author, at: revision)
     case .approval(_, let plan): self.init(plan.writes.filter { $0.key == key }, by: plan.author, at: revision)
-    case .conflict, .copies, .settingsChange, .failedCheck, .submission, .erasure, .notificationClaim, .agentSweep:
+    case .conflict, .copies, .settingsChange, .failedCheck, .submission, .selectiveClaim, .erasure, .notificationClaim,
+      .agentSweep:
       self.init([], by: entry.author, at: revision)
     }
     copyEdit = entry.action.copyEdit

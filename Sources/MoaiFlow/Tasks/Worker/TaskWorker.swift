@@ -16,6 +16,7 @@ actor TaskWorker {
   private static let reportLimit = Duration.seconds(5)
 
   private let tasks: TaskAllocator
+  private let capability: String?
   private let concurrency: Int
   private let untilEmpty: Bool
   private let options: WorkerOptions
@@ -29,12 +30,13 @@ actor TaskWorker {
   private var waiter = Waiter()
 
   init(
-    _ tasks: TaskAllocator, concurrency: Int, untilEmpty: Bool, options: WorkerOptions,
+    _ tasks: TaskAllocator, capability: String? = nil, concurrency: Int, untilEmpty: Bool, options: WorkerOptions,
     handler: @escaping TaskAttempt.Handler
   ) throws(SwarmError) {
     guard concurrency >= 1 else { throw .invalid(field: "/concurrency", "must be at least 1, not \(concurrency)") }
     try options.check()
     self.tasks = TaskAllocator(connection: WorkerConnection(base: tasks.connection), agent: tasks.agent, via: tasks.via)
+    self.capability = capability
     self.concurrency = concurrency
     self.untilEmpty = untilEmpty
     self.options = options
@@ -107,8 +109,10 @@ actor TaskWorker {
   }
 
   private func send(_ claim: Claim, waiting limit: Duration) async throws(SwarmError) -> [Lease] {
-    try await tasks.claim(
-      claim.count, separatingFiles: true, lease: options.lease, waiting: limit, id: claim.id, clock: options.clock)
+    try await tasks.connection.run(
+      .claim(
+        claim.count, lease: options.lease.milliseconds, separatingFiles: true, capability: capability, timeout: limit,
+        by: tasks.agent, via: tasks.via, id: claim.id, clock: options.clock))
   }
 
   // MARK: Holding

@@ -59,7 +59,9 @@ extension Entry {
   var isAboutDocuments: Bool {
     switch action {
     case .write, .conflict, .failedCheck: true
-    case .command, .submission, .approval, .copies, .settingsChange, .erasure, .notificationClaim, .agentSweep: false
+    case .command, .submission, .approval, .copies, .settingsChange, .selectiveClaim, .erasure, .notificationClaim,
+      .agentSweep:
+      false
     }
   }
 }

@@ -245,7 +245,7 @@ struct PlainModel {
     switch entry.action {
     // Simulated agents send no conditional settings. `BankWorld` checks transactions and approved changes.
     case .failedCheck: return .refused(.document)
-    case .command, .settingsChange, .submission, .approval, .erasure: return decide(entry)
+    case .command, .settingsChange, .submission, .approval, .selectiveClaim, .erasure: return decide(entry)
     case .write(_, let terms):
       let verdict = decide(entry)
       if verdict.isEffective, let id = terms.settles { keptWrites.remove(id) }
