@@ -73,7 +73,7 @@ extension Bench.Suite {
         + (try await FieldsBench().run())
     case .journal: try await JournalBench().run()
     case .json: try BenchRounds.medians(of: [JSONBench()])
-    case .typed: try await TypedTokenBench().run()
+    case .typed: try await TypedTokenBench().run() + EditGrowthBench().run()
     case .hub: try await HubBench().run()
     case .work: try await WorkBench().run()
     case .votes:

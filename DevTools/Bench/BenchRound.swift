@@ -29,6 +29,9 @@ enum BenchTime {
     return now(CLOCK_THREAD_CPUTIME_ID) - start
   }
 
+  /// The CPU time of all threads since the process began.
+  static var processSeconds: Double { now(CLOCK_PROCESS_CPUTIME_ID) }
+
   private static func now(_ clock: clockid_t) -> Double {
     var time = timespec()
     clock_gettime(clock, &time)
