@@ -42,6 +42,12 @@ help: ## list the targets
 setup: ## check the compiler; install libsqlite3-dev and zlib1g-dev if they are missing
 	@Tools/setup.sh
 
+.PHONY: quickstart
+quickstart: setup ## build only the library and SQLite, and run Examples/MainJob
+	@swift build --package-path Examples/MainJob --scratch-path .build-quickstart -debug-info-format none
+	@echo
+	@.build-quickstart/debug/MainJob
+
 .PHONY: demo
 demo: setup ## build moai-flow, and run both demos in a temporary folder
 	@Tools/build --configuration $(DEMO_CONFIGURATION) --product moai-flow

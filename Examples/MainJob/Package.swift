@@ -8,6 +8,6 @@ let package = Package(
   dependencies: [.package(name: "moai-flow", path: "../..", traits: [])],
   targets: [
     .executableTarget(
-      name: "MainJob", dependencies: [.product(name: "MoaiFlow", package: "moai-flow")], path: "Sources")
+      name: "MainJob", dependencies: [.product(name: "MoaiFlowSQLite", package: "moai-flow")], path: "Sources")
   ]
 )

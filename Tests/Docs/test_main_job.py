@@ -1,5 +1,6 @@
-"""Builds Examples/MainJob as a user would: in a package of its own, outside the checkout."""
+"""Runs `make quickstart` as a newcomer would, in a copy of the checkout without a build."""
 
+import os
 import shutil
 import subprocess
 from pathlib import Path
@@ -10,24 +11,26 @@ ROOT = Path(__file__).resolve().parents[2]
 EXAMPLE = ROOT / "Examples" / "MainJob"
 
 
-def test_the_example_has_fewer_than_80_lines() -> None:
-    assert len((EXAMPLE / "Sources" / "main.swift").read_text().splitlines()) < 80
+def test_each_scene_has_at_most_30_lines():
+    lengths = {path.name: len(path.read_text().splitlines()) for path in EXAMPLE.glob("Sources/*.swift")}
+    assert lengths and max(lengths.values()) <= 30, lengths
 
 
 @pytest.mark.slow
 @pytest.mark.lengthy
 @pytest.mark.share(number=1)
 @pytest.mark.timeout(2400)
-def test_the_example_runs_outside_the_checkout_with_two_packages(tmp_path: Path) -> None:
-    package = tmp_path / "MainJob"
-    shutil.copytree(EXAMPLE, package, ignore=shutil.ignore_patterns(".*", "Package.resolved"))
-    manifest = package / "Package.swift"
-    manifest.write_text(manifest.read_text().replace('"../.."', f'"{ROOT}"'))
+def test_quickstart_prints_its_story_with_three_packages(tmp_path):
+    # The folder's name must not matter.
+    checkout = tmp_path / "my clone"
+    shutil.copytree(ROOT, checkout, ignore=shutil.ignore_patterns(".*", "Package.resolved", "dist", "__pycache__"))
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(("MAKE", "MFLAGS"))}
 
-    command = ["swift", "build", "-debug-info-format", "none"]
-    build = subprocess.run(command, cwd=package, capture_output=True, text=True, check=False)
-    assert build.returncode == 0, build.stdout + build.stderr
-    output = subprocess.check_output([package / ".build" / "debug" / "MainJob"], text=True, timeout=180)
+    done = subprocess.run(
+        ["make", "quickstart"], cwd=checkout, env=environment, capture_output=True, text=True, check=False)
 
-    assert output == (EXAMPLE / "output.txt").read_text()
-    assert {path.name for path in (package / ".build" / "checkouts").iterdir()} <= {"GRDB.swift", "swift-collections"}
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.stdout.endswith((EXAMPLE / "output.txt").read_text())
+    build = checkout / ".build-quickstart"
+    assert {path.name for path in (build / "checkouts").iterdir()} == {"GRDB.swift", "swift-collections", "swift-log"}
+    assert not list(build.glob("debug/Modules/MoaiFlowHub.*"))
