@@ -2,7 +2,7 @@
 
     Tools/pytest Tests/Docs/test_links.py
 
-DOCS_PAGE=docs/work/Tasks.md limits the run to one file. Tests/Released holds copies of old releases and is not checked.
+DOCS_PAGE=docs/work/Tasks.md limits the run to one file. The samples in Tests/Released are not checked.
 """
 
 from __future__ import annotations
