@@ -8,7 +8,7 @@ import Testing
 /// What programs that use the library have to build: of a package, Swift builds what its products need and nothing else.
 @Suite("the library in other people's packages", .processes)
 struct LibraryTests {
-  @Test("MoaiFlow and MoaiFlowSQLite bring a heap and SQLite: no HTTP server, no TLS")
+  @Test("MoaiFlow and MoaiFlowSQLite bring a heap, logging and SQLite: no HTTP server, no TLS")
   func fewDependencies() throws {
     let package = try manifest()
     let products = package["products"]?.arrayValue?.filter {
@@ -31,10 +31,10 @@ struct LibraryTests {
       }
     }
     #expect(own == ["CMoaiSystem", "MoaiCRDT", "MoaiFlow", "MoaiFlowSQLite", "MoaiMerge"])
-    #expect(foreign == ["GRDB", "HeapModule"])
+    #expect(foreign == ["GRDB", "HeapModule", "Logging"])
   }
 
-  @Test("without the default trait Hub, only two packages are in use")
+  @Test("without the default trait Hub, only three packages are in use")
   func otherPackagesNeedTheTrait() throws {
     let package = try manifest()
     var unconditional: Set<String> = []
@@ -45,7 +45,7 @@ struct LibraryTests {
         if strings(in: product.last?["traits"]) != ["Hub"] { unconditional.insert(product[1].stringValue ?? "") }
       }
     }
-    #expect(unconditional == ["GRDB.swift", "swift-collections"], "Use .hubProduct for other packages.")
+    #expect(unconditional == ["GRDB.swift", "swift-collections", "swift-log"], "Use .hubProduct for other packages.")
     let defaults = package["traits"]?.arrayValue?.first { $0["name"]?.stringValue == "default" }
     #expect(strings(in: defaults?["enabledTraits"]) == ["Hub"])
   }
