@@ -12,6 +12,7 @@ import Testing
       ("# A\n1. ```sh\n   make\n   ```\n# B\n", "# A\nnew\n# B\n"),
       ("# A\nold\n # B\n", "# A\nnew\n # B\n"),
       ("# A\n<script>\n\n# no heading\n</script>\n# B\n", "# A\nnew\n# B\n"),
+      ("# A\n<details>\n\nold\n\n</details>\n# B\n", "# A\nnew\n# B\n"),
       ("\u{FEFF}# A\nold\n# B\n", "\u{FEFF}# A\nnew\n# B\n"),
       ("# A\n***\nB\n=\n", "# A\nnew\n\nB\n=\n"),
       ("## A\n| a |\n|---|\n| b |\n---\n# B\n", "## A\nnew\n# B\n"),
@@ -20,6 +21,20 @@ import Testing
   func replacing(text: UTF8String, expected: UTF8String) throws {
     let sections = TextSections(text)
     #expect(sections.replacing(try sections.section(named: "A"), with: "new") == expected)
+  }
+
+  @Test("§4.16 a heading directly below an opening tag counts only if no other has its name")
+  func headingsInTags() throws {
+    let prompt = TextSections("<rules>\n## A\n- one\n## B\n</rules>\n", for: "A")
+    #expect(
+      prompt.appending("- two", to: try prompt.section(named: "A")) == "<rules>\n## A\n- one\n- two\n## B\n</rules>\n")
+    #expect(try TextSections("<div>\n# A\n</div>\n\n# A\n", for: "A").section(named: "A").lines == 4..<5)
+  }
+
+  @Test("§4.16 an underlined heading of two lines replaces the section's heading")
+  func wrappedHeading() throws {
+    let sections = TextSections("# A\nold\n")
+    #expect(sections.replacing(try sections.section(named: "A"), with: "one\ntwo\n===\n") == "one\ntwo\n===\n")
   }
 
   @Test("§4.16 an edit of a section keeps every other heading, or is refused")

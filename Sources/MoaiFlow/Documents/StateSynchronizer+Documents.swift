@@ -92,7 +92,7 @@ extension StateReading {
 
   /// The section of the text at a path, with a base that covers only that section.
   package func section(_ name: String, at path: DocumentPath) throws(TextSections.LookupFailure) -> DocumentPart {
-    let text = TextSections(value[path: path]?.text ?? "")
+    let text = TextSections(value[path: path]?.text ?? "", for: name)
     let section = try text.section(named: name)
     return DocumentPart(
       value: .string(text.text(of: section)), base: base(of: path.scope(of: section)), revision: revision)

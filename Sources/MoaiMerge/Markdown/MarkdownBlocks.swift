@@ -15,6 +15,14 @@ struct MarkdownBlocks {
     fileprivate(set) var lines: Range<Int>
   }
 
+  /// Where an unindented `#` line ends an HTML block. In CommonMark, only a blank line does.
+  enum HTMLHeadings {
+    case nowhere
+    /// Directly below a line that ends with a closing tag.
+    case afterClosingTag
+    case anywhere
+  }
+
   private enum Container {
     case quote
     case item(indent: Int)
@@ -34,6 +42,7 @@ struct MarkdownBlocks {
   private let tokens: LineTokens
   /// Plain text has no HTML, and an indented `#` is a comment. It has the headings of INI and reStructuredText too.
   private let isPlainText: Bool
+  private let htmlHeadings: HTMLHeadings
   private var blocks: [Block] = []
   private var containers: [Container] = []
   private var leaf: Leaf?
@@ -43,20 +52,25 @@ struct MarkdownBlocks {
   private var definitions: [UInt8] = []
 
   /// The blocks of a Markdown text, after its front matter.
-  static func find(in text: [UInt8]) -> [Block] {
+  static func find(in text: [UInt8], htmlHeadings: HTMLHeadings = .nowhere) -> [Block] {
     let table = LineTable(expectingBytes: text.count)
     let tokens = OutlineReader(table, format: .markdown).tokens(of: table.lines(of: text))
-    return find(in: tokens, from: MarkdownReader.frontMatter(of: tokens).upperBound, isPlainText: false)
+    return find(
+      in: tokens, from: MarkdownReader.frontMatter(of: tokens).upperBound, isPlainText: false,
+      htmlHeadings: htmlHeadings)
   }
 
-  static func find(in tokens: LineTokens, from start: Int, isPlainText: Bool) -> [Block] {
-    var scanner = MarkdownBlocks(tokens, isPlainText: isPlainText)
+  static func find(in tokens: LineTokens, from start: Int, isPlainText: Bool, htmlHeadings: HTMLHeadings = .nowhere)
+    -> [Block]
+  {
+    var scanner = MarkdownBlocks(tokens, isPlainText: isPlainText, htmlHeadings: htmlHeadings)
     for index in start..<tokens.count { tokens.withLine(at: index) { scanner.read($0, at: index) } }
     return scanner.blocks
   }
 
-  private init(_ tokens: LineTokens, isPlainText: Bool) {
+  private init(_ tokens: LineTokens, isPlainText: Bool, htmlHeadings: HTMLHeadings) {
     self.tokens = tokens
+    self.htmlHeadings = htmlHeadings
     self.isPlainText = isPlainText
   }
 
@@ -100,12 +114,25 @@ struct MarkdownBlocks {
     switch leaf {
     case .fence(let marker, let length):
       if !line.isIndented, line.rest.first == marker, line.run == line.rest.count, line.run >= length { leaf = nil }
-    case .html(.endsBeforeBlankLine) where line.rest.isEmpty, .table, nil: return false
+    case .html(.endsBeforeBlankLine) where line.rest.isEmpty || isHeadingInHTML(line, at: index), .table, nil:
+      return false
     case .html(let block): if block.ends(with: line.rest) { leaf = nil }
     case .paragraph(let start): return underlines(start..<index, with: line)
     }
     blocks[blocks.count - 1].lines = blocks[blocks.count - 1].lines.lowerBound..<index + 1
     return true
+  }
+
+  private func isHeadingInHTML(_ line: MarkdownCursor, at index: Int) -> Bool {
+    guard htmlHeadings != .nowhere, containers.isEmpty, line.indent == 0, line.headingLevel != nil else { return false }
+    return htmlHeadings == .anywhere
+      || tokens.withLine(at: index - 1) { bytes in
+        let previous = bytes.trimmed
+        guard previous.last == UInt8(ascii: ">"), let tag = previous.lastIndex(of: UInt8(ascii: "<")) else {
+          return false
+        }
+        return previous.has("/", at: tag + 1)
+      }
   }
 
   private mutating func underlines(_ paragraph: Range<Int>, with line: MarkdownCursor) -> Bool {

@@ -53,7 +53,7 @@ extension TextSections {
     let removed = gap(of: section)
     let isTight = removed.count == section.lines.count
     let spacing: [UTF8String] = isTight ? [] : [lineBreak]
-    guard let rest = removing(section).map(TextSections.init) else { return nil }
+    guard let rest = removing(section).map({ TextSections($0, htmlHeadings: htmlHeadings) }) else { return nil }
     var place = after ? target.lines.upperBound : target.lines.lowerBound
     if place > removed.lowerBound { place -= lines.count - rest.lines.count }
     let moved = after ? spacing + Array(lines[section.lines]) : Array(lines[section.lines]) + spacing
@@ -75,7 +75,7 @@ extension TextSections {
       var result = lines
       result.replaceSubrange(range, with: new)
       let text = joined(result, endsLine: endsLine ?? lines.last?.endsLine ?? true)
-      let edited = TextSections(text)
+      let edited = TextSections(text, htmlHeadings: htmlHeadings)
       if edited.headingLines(in: 0..<range.lowerBound) == before,
         edited.headingLines(in: range.lowerBound + new.count..<result.count) == after,
         sectionCount ?? edited.sections.count == edited.sections.count
@@ -119,7 +119,8 @@ extension TextSections {
 
   /// The level of the heading that some lines start with.
   private static func firstLevel(of lines: [UTF8String]) -> Int? {
-    TextSections(UTF8String(joining: lines.prefix(2))).sections.first { $0.lines.lowerBound == 0 }?.level
+    TextSections(UTF8String(joining: lines.prefix { !$0.isBlankLine })).sections.first { $0.lines.lowerBound == 0 }?
+      .level
   }
 
   fileprivate static func kind(of line: UTF8String) -> LineToken.Kind {

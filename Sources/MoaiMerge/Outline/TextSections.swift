@@ -31,12 +31,27 @@ package struct TextSections {
   let lines: [UTF8String]
   package private(set) var sections: [Section] = []
 
-  package init(_ text: UTF8String) {
+  let htmlHeadings: MarkdownBlocks.HTMLHeadings
+
+  package init(_ text: UTF8String) { self.init(text, htmlHeadings: .afterClosingTag) }
+
+  /// If no other heading has the name, the `#` lines directly below any tag count too, as in a prompt inside tags.
+  package init(_ text: UTF8String, for name: String) {
+    self.init(text)
+    do { _ = try section(named: name) } catch {
+      guard !error.isAmbiguous, case let lenient = TextSections(text, htmlHeadings: .anywhere) else { return }
+      do { _ = try lenient.section(named: name) } catch { if !error.isAmbiguous { return } }
+      self = lenient
+    }
+  }
+
+  init(_ text: UTF8String, htmlHeadings: MarkdownBlocks.HTMLHeadings) {
+    self.htmlHeadings = htmlHeadings
     mark = text.string.utf8.starts(with: TextMark.bytes) ? "\u{FEFF}" : ""
     let bytes = Array(text.string.utf8.dropFirst(mark.count))
     lines = UTF8String(bytes: bytes).lines
     var open: [Int] = []
-    for block in MarkdownBlocks.find(in: bytes) {
+    for block in MarkdownBlocks.find(in: bytes, htmlHeadings: htmlHeadings) {
       guard case .heading(let level) = block.kind else { continue }
       while let last = open.last, sections[last].level >= level { end(open.removeLast(), at: block.lines.lowerBound) }
       let titles = (open.last.map { sections[$0].titles } ?? []) + [title(at: block.lines)]

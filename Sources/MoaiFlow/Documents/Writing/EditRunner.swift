@@ -98,7 +98,7 @@ struct EditRunner {
   /// The parts that the author must have read for the edit to apply to ``seen``.
   private mutating func scopes(of edit: DocumentEdit) -> [DocumentPath] {
     guard scope != nil, case .section(let name, _, _) = edit, let text = seen?[path: edit.paths[0]]?.text,
-      let section = try? sections(of: text).section(named: name)
+      let section = try? sections(of: text, for: name).section(named: name)
     else { return edit.paths }
     return [edit.paths[0].scope(of: section)]
   }
@@ -200,7 +200,7 @@ struct EditRunner {
   private mutating func apply(_ edit: SectionEdit, toSection name: String, of target: EditTarget, isChecked: Bool)
     throws(EditFailure) -> StateValue?
   {
-    let text = sections(of: try target.text())
+    let text = sections(of: try target.text(), for: name)
     let section = try target.section(named: name, of: text)
     let edited = StateValue.string(try edit.applied(to: section, of: text, at: target))
     guard isChecked, edit.isDestructive, edited != target.value else { return edited }
@@ -218,9 +218,9 @@ struct EditRunner {
     return side == .stored ? target.value : edited
   }
 
-  private mutating func sections(of text: UTF8String) -> TextSections {
+  private mutating func sections(of text: UTF8String, for name: String) -> TextSections {
     work += text.count / 8
-    return TextSections(text)
+    return TextSections(text, for: name)
   }
 
   private mutating func target(_ path: DocumentPath, in root: StateValue?) throws(EditFailure) -> EditTarget {
