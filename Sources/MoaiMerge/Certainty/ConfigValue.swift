@@ -11,12 +11,15 @@ struct ConfigValue {
   private static let root = Digest(0)
 
   private var fields: [Digest: Field] = [:]
+  /// In YAML, a list that loses its last item becomes null.
+  private let allowsEmptyLists: Bool
   /// For each list and line, the number of the list's items that start with that line.
   private var itemCounts: [Digest: Int] = [:]
 
   /// Nil if the reader has not understood the whole text, or if a key repeats.
   init?(_ outline: Outline, format: DocumentFormat, table: LineTable) {
     guard outline.faults.isEmpty else { return nil }
+    allowsEmptyLists = format != .yaml
     // The path of each part. All items of a list have the same one.
     var paths = [ConfigValue.root]
     var isInList = [false]
@@ -69,7 +72,8 @@ struct ConfigValue {
         values[side] != values.base && versions.base.fields[field.parent] != nil
           && versions[side].fields[field.parent] != nil && versions[side.other].fields[field.parent] == nil
       }
-      return !isOrphan && (values.diverge ? field.isList : fields[path]?.value == values.changed)
+      let isEmptied = !allowsEmptyLists && fields[path] == nil && fields[field.parent] != nil
+      return !isOrphan && (values.diverge ? field.isList && !isEmptied : fields[path]?.value == values.changed)
     }
   }
 

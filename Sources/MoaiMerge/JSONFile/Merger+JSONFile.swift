@@ -21,7 +21,10 @@ extension Merger {
       return texts[conflict(.tooComplex, texts, at: allLines)]
     }
     let comments = Sides(base: base?.comments ?? [], stored: stored.comments, written: written.comments)
+    let syntax = [conventions.texts.stored, conventions.texts.written].compactMap(JSONSyntax.init)
     func accepting(_ text: [UInt8]?) -> JSONFile? {
+      // The parser accepts a trailing comma, which the programs that read strict JSON do not.
+      if syntax.count == 2, text.flatMap(JSONSyntax.init)?.isAsValid(as: syntax[0], syntax[1]) == false { return nil }
       // A settlement may give up a part together with its comments.
       let isSettled = attempt.refusalCount > refusalCount
       return text.flatMap(JSONFile.init).flatMap {
