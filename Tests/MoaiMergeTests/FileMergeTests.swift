@@ -18,6 +18,14 @@ import Testing
         == "1: <<<<<<< ours\r\nX\r\nA o b\r\n=======\r\nx\r\na o B\r\n>>>>>>> theirs\r\n")
   }
 
+  @Test("a build file's key is not read as prose", arguments: ["Makefile", "web/Dockerfile", "notes", "profile"])
+  func buildFiles(key: String) {
+    var merger = Merger(sameChange: .standard) { _ in nil }
+    merger.useFormat(ofKey: key)
+    let outcome = merger.outcome("all:\n\tcc\n", "all:\n\tcc\n\ntest:\n\tone\n", "all:\n\tcc\n\ntest:\n\ttwo\n")
+    #expect(outcome.combined.isEmpty == (key == key.lowercased()))
+  }
+
   @Test("the markers in a JSON file hold only the conflict")
   func json() {
     let merged = merging(

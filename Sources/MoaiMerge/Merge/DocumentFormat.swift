@@ -27,6 +27,12 @@ public enum DocumentFormat: String, Sendable, CaseIterable {
     name.utf8.last(where: "./".utf8.contains) == UInt8(ascii: ".") && DocumentFormat(fileName: name) == .text
   }
 
+  /// Whether a key is named like `Makefile` or `Dockerfile`. Any other key without an extension is taken to be prose.
+  static func namesBuildFile(_ key: String) -> Bool {
+    guard let name = key.split(separator: "/").last else { return false }
+    return name.hasSuffix("file") && name.first?.isUppercase == true || name == "makefile"
+  }
+
   // An unknown extension is `text`, because a key such as `notes.alice` is more often prose than code.
   private static let byExtension: [String: DocumentFormat] = {
     let names: [DocumentFormat: String] = [

@@ -45,7 +45,7 @@ extension Merger {
   /// Takes the format of the outermost value from the name of its key.
   package mutating func useFormat(ofKey name: String) {
     format = DocumentFormat(fileName: name)
-    isFormatUnknown = DocumentFormat.hasUnknownExtension(name)
+    isFormatUnknown = DocumentFormat.hasUnknownExtension(name) || DocumentFormat.namesBuildFile(name)
   }
 
   private var trust: TextOptions.Trust {
