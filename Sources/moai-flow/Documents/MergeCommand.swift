@@ -12,7 +12,7 @@ struct MergeCommand: AsyncParsableCommand {
       rest on a guess go to standard error. On a conflict, prints each conflict to standard error and exits with 1.
 
       With PATH, it is a git merge driver. It then writes the result to OURS, treats each guess as a conflict, and \
-      leaves conflict markers.
+      leaves conflict markers. If git merges a file cleanly, a guess in it is only a warning.
 
       Examples:
         moai-flow merge base.json ours.json theirs.json > merged.json
@@ -115,12 +115,18 @@ struct MergeCommand: AsyncParsableCommand {
     }
   }
 
-  /// The UTF-8 mark that OURS begins with, if any. Reading the text has removed it.
+  /// The UTF-8 mark of the side that has added or removed it. Reading the texts has removed the marks.
   private var byteOrderMark: [UInt8] {
-    let url = URL(filePath: ours).resolvingSymlinksInPath()
-    guard (try? url.resourceValues(forKeys: [.isRegularFileKey]))?.isRegularFile == true,
-      let start = try? FileHandle(forReadingFrom: url).read(upToCount: TextMark.bytes.count)
-    else { return [] }
-    return start.elementsEqual(TextMark.bytes) ? TextMark.bytes : []
+    let first = MergeCommand.hasByteOrderMark(ours) ?? false
+    let isUnchanged = MergeCommand.hasByteOrderMark(base) == first
+    return (isUnchanged ? MergeCommand.hasByteOrderMark(theirs) ?? first : first) ? TextMark.bytes : []
+  }
+
+  /// Nil for a pipe, which cannot be read again.
+  private static func hasByteOrderMark(_ path: String) -> Bool? {
+    let url = URL(filePath: path).resolvingSymlinksInPath()
+    guard (try? url.resourceValues(forKeys: [.isRegularFileKey]))?.isRegularFile == true else { return nil }
+    return (try? FileHandle(forReadingFrom: url).read(upToCount: TextMark.bytes.count))?.elementsEqual(TextMark.bytes)
+      ?? false
   }
 }
