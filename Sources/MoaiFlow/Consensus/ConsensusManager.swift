@@ -8,11 +8,15 @@ public struct ProposalStatus: Sendable, Hashable {
   public let onApproval: StateValue
   /// How many may vote. A list does not say who.
   public let participants: Int
+  /// Whether retention or a trim has erased what the proposal wrote or proposed, if it had anything.
+  public internal(set) var isErased = false
 
-  package init(id: ProposalID, record: ProposalRecord) {
+  package init(id: ProposalID, record: ProposalRecord, horizon: Revision = 0) {
     self.init(
       id: id, record: record, writes: record.change?.json ?? .array(record.writes.map(\.json)),
       participants: record.electorate.count)
+    // A stored record does not say whether it once had writes.
+    isErased = record.revision <= horizon && !record.isUnsettled && record == record.erased
   }
 
   init(id: ProposalID, record: ProposalRecord, writes: StateValue, participants: Int) {

@@ -4,7 +4,9 @@ extension SwarmOperation {
   static func proposal(_ id: ProposalID, timeout: Duration) -> Self where Value == ProposalStatus? {
     let read = ReadOperation<ProposalStatus?>(
       pendingOn: { swarm in swarm.core.proposals[id].flatMap { $0.end == nil ? .decision(id) : nil } },
-      { swarm in swarm.core.proposals[id].map { ProposalStatus(id: id, record: $0) } })
+      { swarm in
+        swarm.core.proposals[id].map { ProposalStatus(id: id, record: $0, horizon: swarm.core.horizon.revision) }
+      })
     return Self(read, timeout: timeout, clock: .continuous, request: .get("proposals", "\(id)")) {
       try ProposalStatus(answer: $0)
     }
@@ -14,7 +16,9 @@ extension SwarmOperation {
   static func proposals(open: Bool?, after: ProposalID?, limit: Int) -> Self where Value == ProposalPage {
     let query = [("open", open.map { "\($0)" }), ("after", after?.description), ("limit", "\(limit)")]
     let read = ReadOperation<ProposalPage> { swarm throws(SwarmError) in
-      swarm.core.proposals.page(open: open, after: after, limit: try Swarm.checked(limit), at: swarm.core.revision)
+      swarm.core.proposals.page(
+        open: open, after: after, limit: try Swarm.checked(limit), at: swarm.core.revision,
+        horizon: swarm.core.horizon.revision)
     }
     return Self(read, request: .get("proposals", query: query)) { try ProposalPage(answer: $0) }
   }

@@ -198,10 +198,11 @@ extension ProposalTable {
   }
 
   /// A page of the proposals, in the order in which they were opened.
-  func page(open: Bool?, after: ProposalID?, limit: Int, at revision: Revision) -> ProposalPage {
+  func page(open: Bool?, after: ProposalID?, limit: Int, at revision: Revision, horizon: Revision) -> ProposalPage {
     let (ids, next) = page(open: open, after: after, limit: limit)
     return ProposalPage(
-      proposals: ids.compactMap { id in self[id].map { ProposalStatus(id: id, record: $0) } }, next: next,
+      proposals: ids.compactMap { id in self[id].map { ProposalStatus(id: id, record: $0, horizon: horizon) } },
+      next: next,
       revision: revision, statistics: statistics)
   }
 }

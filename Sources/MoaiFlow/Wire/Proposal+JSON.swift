@@ -197,7 +197,9 @@ extension ProposalStatus {
     .field("revision", \.record.revision, .integer), .field("opened_at", \.record.openedAt, .instant),
     .field("deadline", \.record.deadline, .instant), .optional("decided_at", \.decidedAt, .instant),
     .optional("decided_revision", \.decidedRevision, .integer), .some("option_votes", \.record.optionVotes, .votes),
-    .optional("winner", \.record.winner, .string), make: ProposalStatus.init)
+    .optional("winner", \.record.winner, .string), make: ProposalStatus.init
+  )
+  .adding(\.isErased) { .mark("erased", $0) }
 
   private init(
     id: ProposalID, author: AgentID, specification: ProposalSpecification, onApproval: StateValue, decision: Decision?,
@@ -224,7 +226,10 @@ extension ProposalStatus {
     var record = status.record
     (record.electorate, record.equivocations) = (electorate, equivocations)
     for named in votes { record.votes[named.agent] = named.vote }
-    return ProposalStatus(id: status.id, record: record, writes: status.onApproval, participants: status.participants)
+    var whole = ProposalStatus(
+      id: status.id, record: record, writes: status.onApproval, participants: status.participants)
+    whole.isErased = status.isErased
+    return whole
   }
 
   private var tally: Tally { record.end?.verdict.tally ?? record.tally }
