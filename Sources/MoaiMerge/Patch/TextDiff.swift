@@ -31,7 +31,9 @@ package struct TextDiff {
     let smallest = TextSplice(from: old, to: new)
     if smallest.offset == min(old.count, new.count) { return [Change(splice: smallest)] }
     return gaps(in: TextSplice(from: old, to: new, keeping: .lines)).flatMap { gap in
-      gap.isCoarse || !gap.splice.replaces ? [gap] : changedTokens(in: gap.splice, takesWords: takesWords)
+      guard !gap.isCoarse, gap.splice.replaces else { return [gap] }
+      let found = changedTokens(in: gap.splice)
+      return takesWords ? TextDiff.takingWords(found, in: old) : found
     }
   }
 
@@ -61,7 +63,7 @@ package struct TextDiff {
     return gaps
   }
 
-  private mutating func changedTokens(in gap: TextSplice, takesWords: Bool) -> [Change] {
+  private mutating func changedTokens(in gap: TextSplice) -> [Change] {
     let whole = TextSplice(from: gap.old, to: gap.new, keeping: .tokens).shifted(by: gap.offset)
     guard whole.replaces else { return [Change(splice: whole)] }
     guard spend(on: whole, weight: 4) else { return [Change(splice: whole, isCoarse: true)] }
@@ -72,9 +74,36 @@ package struct TextDiff {
     return sequences.hunks(from: old, to: new).map { hunk in
       offset += old[done..<hunk.old.lowerBound].reduce(0) { $0 + $1.count }
       done = hunk.old.lowerBound
-      let splice = TextSplice(
-        from: UTF8String(joining: old[hunk.old]), to: UTF8String(joining: new[hunk.new]), takesWords: takesWords)
+      let splice = TextSplice(from: UTF8String(joining: old[hunk.old]), to: UTF8String(joining: new[hunk.new]))
       return Change(splice: splice.shifted(by: offset), isCoarse: hunk.isCoarse)
+    }
+  }
+
+  /// Widens each replacement to whole words, and joins the changes that then overlap.
+  private static func takingWords(_ changes: [Change], in text: UTF8String) -> [Change] {
+    text.withBytes { bytes in
+      var groups: [(range: Range<Int>, members: [Change])] = []
+      for change in changes {
+        var group = (range: change.splice.range, members: [change])
+        // A change inside the last group needs no search, which keeps the cost linear in a long word.
+        if change.splice.replaces, group.range.upperBound >= groups.last?.range.upperBound ?? 0 {
+          group.range = bytes.words(around: group.range)
+        }
+        while let last = groups.last, group.range.lowerBound < last.range.upperBound {
+          let start = min(last.range.lowerBound, group.range.lowerBound)
+          var members = groups.removeLast().members
+          members += group.members
+          group = (start..<max(last.range.upperBound, group.range.upperBound), members)
+        }
+        groups.append(group)
+      }
+      return groups.map { range, members in
+        let old = UTF8String(bytes: bytes.part(range))
+        let new = members.map { $0.splice.shifted(by: -range.lowerBound) }.applied(to: old) ?? old
+        return Change(
+          splice: TextSplice(offset: range.lowerBound, old: old, new: new),
+          isCoarse: members.contains(where: \.isCoarse))
+      }
     }
   }
 

@@ -22,7 +22,7 @@ package struct TextSplice: Sendable, Hashable {
 extension TextSplice {
   /// The smallest splice that turns one text into another. An insertion that fits in several places is in the last.
   ///
-  /// - Parameter takesWords: whether a replacement also takes the ASCII letters and digits around it.
+  /// - Parameter takesWords: whether a replacement also takes the rest of the words around it.
   package init(from old: UTF8String, to new: UTF8String, takesWords: Bool = false) {
     self = old.withBytes { old in
       new.withBytes { new in
@@ -90,13 +90,4 @@ extension [TextSplice] {
 
 extension Bytes {
   func isScalarBoundary(_ offset: Int) -> Bool { offset == count || self[offset] & 0xC0 != 0x80 }
-
-  /// The range with the ASCII letters and digits directly before and after it.
-  func words(around range: Range<Int>) -> Range<Int> {
-    var start = range.lowerBound
-    var end = range.upperBound
-    while start > 0, self[start - 1] < 0x80, self[start - 1].isWordByte { start -= 1 }
-    while end < count, self[end] < 0x80, self[end].isWordByte { end += 1 }
-    return start..<end
-  }
 }

@@ -21,10 +21,18 @@ struct CharacterMerge {
     }
 
     /// Whether the other change only removes characters that this one removes too.
-    func includes(_ other: Change) -> Bool {
-      let removed = TextSplice(from: splice.old, to: splice.new).range.shifted(by: splice.offset)
+    func includes(_ other: Change, diff: inout SequenceDiff) -> Bool {
       let range = other.splice.range
-      return other.splice.new.count == 0 && (range == splice.range || range.clamped(to: removed) == range)
+      guard other.splice.new.count == 0, range.clamped(to: splice.range) == range else { return false }
+      if range == splice.range { return true }
+      // A replacement can keep characters between its first and its last difference.
+      let old = Array(splice.old.string.unicodeScalars)
+      var offsets = [splice.offset]
+      for scalar in old { offsets.append(offsets[offsets.count - 1] + scalar.utf8.count) }
+      return diff.hunks(from: old, to: Array(splice.new.string.unicodeScalars)).contains { hunk in
+        !hunk.isCoarse && offsets[hunk.old.lowerBound] <= range.lowerBound
+          && range.upperBound <= offsets[hunk.old.upperBound]
+      }
     }
   }
 
@@ -107,7 +115,9 @@ struct CharacterMerge {
     for own in written where own.splice.old.count > 0 {
       for other in stored where other.splice.old.count > 0 && own.words.overlaps(other.words) && !isSame(own, other) {
         if own.splice.replaces && other.splice.replaces { return .changed }
-        if own.splice.replaces && !own.includes(other) || other.splice.replaces && !other.includes(own) {
+        if own.splice.replaces && !own.includes(other, diff: &budget.diff)
+          || other.splice.replaces && !other.includes(own, diff: &budget.diff)
+        {
           return .removed
         }
       }

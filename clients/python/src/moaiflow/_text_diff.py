@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from ._models import JSON
 from ._sequence_diff import _gaps_between, _IndexPair, _longest_ascending, _MyersSearch, _unique_pairs
 from ._text_steps import _text_step, _utf8_length
+from ._words import _word_end, _word_start
 
 _MAX_TEXT_STEPS = 1000
 _WORD_CHARACTERS = string.ascii_letters + string.digits
@@ -104,8 +105,8 @@ def _with_whole_words(text: str, splices: list[_Splice]) -> Iterator[_Splice]:
     end = 0
     for splice, limit in zip(splices, [*(each.start for each in splices[1:]), len(text)], strict=True):
         if splice.is_of_tokens and splice.old and splice.new:
-            head = _last_word(text[end:splice.start])
-            tail = _first_word(text[splice.end:limit])
+            head = text[_word_start(text, splice.start, end):splice.start]
+            tail = text[splice.end:_word_end(text, splice.end, limit)]
             splice = _Splice(splice.start - len(head), head + splice.old + tail, head + splice.new + tail)
         end = splice.end
         yield splice

@@ -2,6 +2,7 @@
 
 import {commonMatches, longestOrdered, Match, uniqueMatches} from "./sequences.js";
 import {applySplices, equalEndLength, equalStartLength, shifted, Splice, spliceBetween, Splices} from "./splices.js";
+import {wordEnd, wordStart} from "./words.js";
 
 const MAX_SPLICES = 1000;
 /** Enough for about 2,800 differing tokens without a unique one between them. More takes more time and memory. */
@@ -93,12 +94,12 @@ function withoutEqualEnds(gap: Gap, isBoundary: (text: string, index: number) =>
   return {start: gap.start + head, before: cut(before), after: cut(after)};
 }
 
-function isInWord(text: string, index: number): boolean {
+function isInToken(text: string, index: number): boolean {
   return /[A-Za-z0-9]/.test(text.charAt(index));
 }
 
 function isTokenBoundary(text: string, index: number): boolean {
-  return !isInWord(text, index - 1) || !isInWord(text, index);
+  return !isInToken(text, index - 1) || !isInToken(text, index);
 }
 
 /** Two replacements in one word or number must overlap, or else `30` could become `65` from `60` and `35`. */
@@ -107,8 +108,8 @@ function withWholeWords(text: string, splices: Splices): Splices {
   for (const splice of splices) {
     let {start, end} = splice;
     if (start < end && splice.text) {
-      while (isInWord(text, start - 1)) start--;
-      while (isInWord(text, end)) end++;
+      start = wordStart(text, start);
+      end = wordEnd(text, end);
     }
     const last = groups.at(-1);
     if (last && start < last.end) {
