@@ -75,8 +75,13 @@ package struct EditRules: Sendable, Hashable {
   }
 
   /// The outermost part with a rule that contains the path, or else the path itself.
+  ///
+  /// The rule `key` does not count, because the fields of one record are independent.
   package func enclosingPart(of path: DocumentPath) -> DocumentPath {
-    entries.lazy.filter { $0.contains(path.segments) }.map(\.path.segments.count).min().map(path.prefix) ?? path
+    let enclosing = entries.lazy.filter { entry in
+      if case .standard(.key) = entry.rule { false } else { entry.contains(path.segments) }
+    }
+    return enclosing.map(\.path.segments.count).min().map(path.prefix) ?? path
   }
 
   /// The rules of one part, for when that part has moved to another path.

@@ -133,7 +133,7 @@ extension MergeConflict: CustomStringConvertible {
   /// The heading that an edit named, if that was its mistake. The stored value is then a list of other headings.
   private var section: StateValue? { base?["section"] }
 
-  private var isRemovedByStored: Bool { (stored?.encodedSize ?? 0) < (written?.encodedSize ?? 0) }
+  private var isRemovedByStored: Bool { stored == nil || (stored?.encodedSize ?? 0) < (written?.encodedSize ?? 0) }
 }
 
 // MARK: - Excerpts

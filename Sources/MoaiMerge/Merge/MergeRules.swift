@@ -14,6 +14,8 @@ public enum MergeRule: Sendable, Hashable {
   /// The part is indivisible, so different changes anywhere inside it conflict.
   case whole
   /// A list merges item by item, and this field identifies an item in place of `id`.
+  ///
+  /// For an object, it names the object's own ID. A change of that ID then conflicts with any other change of the object.
   case key(String)
   /// Here and in every part below, a merge that would list a ``CombinedChange`` is a conflict.
   case lines
@@ -94,7 +96,7 @@ public struct MergeRules: Sendable, Hashable {
   }
 
   /// Whether the rule `lines` applies to the part at this path.
-  func refusesGuesses(at path: [UTF8String]) -> Bool {
+  package func refusesGuesses(at path: [UTF8String]) -> Bool {
     entries.contains { entry in
       entry.rule.refusesGuesses && entry.path.segments.count <= path.count
         && MergeRules.matches(entry.path, startOf: path)
@@ -136,6 +138,10 @@ public struct MergeRules: Sendable, Hashable {
 
   /// Whether a rule names the field that identifies the items of a list.
   package var hasKeyedLists: Bool { entries.contains { if case .key = $0.rule { true } else { false } } }
+
+  var keyFields: [UTF8String] {
+    entries.compactMap { if case .key(let field) = $0.rule { UTF8String(field) } else { nil } }
+  }
 
   package var hasSum: Bool { entries.contains { $0.rule == .sum } }
 

@@ -50,6 +50,9 @@ extension Merger {
     if !isInAll, item.base == item.stored { return item.written }
     let step: PathStep = item.stored == .none ? .gap(before: index) : .index(index)
     return within(ListSelector.segment(of: any, at: index), step) { merger in
+      if merger.changesRefusedRecord(item) {
+        return item[merger.conflict(.followsRejected, item.base, item.stored, item.written)]
+      }
       if merger.countsRepeats, item.stored == .none, item.written == .none {
         _ = merger.conflict(.sameChange, item.base, .none, .none)
         merger.decidedItems.insert(any)

@@ -6,6 +6,7 @@ extension Merger {
     var lists = Sides(base: base, stored: stored, written: written)
     if repeatsKey(lists) { return refuse(lists, .changed) }
     guard budget.spend(MergeBudget.Cost.list) else { return refuse(lists, .tooComplex) }
+    if let merged = mergeSlots(lists) { return merged }
     var sequence = mergeByPosition(lists)
     if sequence.hasOverlap, let earlier = earlierPart()?.arrayValue,
       let advanced = budget.diff.advance(base, by: earlier, repeatedIn: written)

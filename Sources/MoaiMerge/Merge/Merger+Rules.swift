@@ -31,7 +31,7 @@ extension Merger {
 
 extension StateValue {
   /// Nil unless all three are numeric and the result fits. Integers and numeric strings stay exact.
-  fileprivate func adding(_ new: StateValue, minus old: StateValue) -> StateValue? {
+  package func adding(_ new: StateValue, minus old: StateValue) -> StateValue? {
     if let own = intValue, let new = new.intValue, let old = old.intValue {
       return Int64(exactly: Int128(own) + Int128(new) - Int128(old)).map(StateValue.int)
     }

@@ -29,6 +29,12 @@ package struct Merger {
   package var earlierWrite: StateValue?
   /// Whether a JSON file merges strictly as its value, and has its conflicts at paths instead of lines.
   package var treatsFilesAsValues = false
+  /// A change inside one of these conflicts as a whole.
+  package var refusedRecords: [RefusedRecord] = []
+  /// Whether the base shows refused edits that no other agent has caused. A difference from it is then no rival's change.
+  package var blamesRefusals = false
+  /// Whether the sum at a place starts at another number than 0, so that two creations would count it twice.
+  package var hasNonzeroDefault: ([PathStep]) -> Bool = { _ in false }
   /// Set for the value of a JSON file. As in any text, changes to one item or one line can then be combined.
   var isInsideFile = false
 
@@ -77,6 +83,14 @@ package struct Merger {
   var refusalCount: Int { conflictCount + dropped.count }
 
   mutating func mergeParts(_ base: StateValue?, _ stored: StateValue?, _ written: StateValue?) -> StateValue? {
+    if !refusedRecords.isEmpty, changesRefusedRecord(Sides(base: base, stored: stored, written: written)) {
+      return conflict(.followsRejected, base, stored, written) == .stored ? stored : written
+    }
+    if rule == .sum, base?.isNull != false, stored?.isNumeric == true, written?.isNumeric == true,
+      hasNonzeroDefault(steps)
+    {
+      return conflict(stored == written ? .sameChange : .changed, base, stored, written) == .stored ? stored : written
+    }
     if let rule = rules.editRule(at: path), base != written, base != stored,
       let merged = merge(Sides(base: base, stored: stored, written: written), by: rule)
     {
@@ -94,7 +108,8 @@ package struct Merger {
     // Comparing the objects first would compare their deepest fields once for each level.
     if case .object(let base) = base, case .object(let stored) = stored, case .object(let written) = written {
       if base.sharesStorage(with: written) { return .object(stored) }
-      return .object(base.sharesStorage(with: stored) ? written : mergeObjects(base, stored, written))
+      if base.sharesStorage(with: stored) { return .object(written) }
+      return mergeRecords(Sides(base: base, stored: stored, written: written))
     }
     if base == written { return stored }
     if base == stored { return written }
@@ -132,6 +147,17 @@ package struct Merger {
       noteDuplicate(isNumber: isNumber)
     }
     return stored
+  }
+
+  private mutating func mergeRecords(_ objects: Sides<StateObject>) -> StateValue {
+    guard changesIdentity(objects) else { return .object(mergeObjects(objects.base, objects.stored, objects.written)) }
+    let values = objects.map(StateValue.object)
+    if hasDeclaredIdentity || refusesGuesses {
+      return values[conflict(.changed, values.base, values.stored, values.written)]
+    }
+    let merged = StateValue.object(mergeObjects(objects.base, objects.stored, objects.written))
+    noteGuess(.parentChanged, value: merged)
+    return merged
   }
 
   private mutating func mergeObjects(_ base: StateObject, _ stored: StateObject, _ written: StateObject) -> StateObject
@@ -194,6 +220,7 @@ package struct Merger {
     _ reason: MergeConflict.Reason, _ base: StateValue?, _ stored: StateValue?, _ written: StateValue?,
     at span: StoredPosition.Span = .whole
   ) -> MergeConflict.Side {
+    let reason = blamesRefusals && (reason == .changed || reason == .removed) ? .followsRejected : reason
     let conflict = MergeConflict(
       path: DocumentPath(segments: path), index: span.index, line: span.line, reason: reason, base: base,
       stored: stored, written: written)

@@ -46,6 +46,8 @@ package struct NumericString {
 
   package var isZero: Bool { amount?.units == 0 }
 
+  package var approximateAmount: Double? { amount.flatMap { Double($0.text) } }
+
   /// The amount times 10 to the power of `scale`, rounded toward zero. Nil if that needs more than 38 digits.
   package func units(scale: Int) -> Int128? {
     guard let amount, amount.scale > scale else { return amount?.rescaled(to: scale)?.units }
