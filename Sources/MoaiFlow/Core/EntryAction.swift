@@ -77,6 +77,20 @@ extension Entry.Action {
     }
   }
 
+  /// The action with another ``copyEdit``. An action that cannot have one stays as it is.
+  func replacingStamp(with stamp: CopyEditStamp) -> Self {
+    switch self {
+    case .write(let command, var terms):
+      terms.copyEdit = stamp
+      return .write(command, terms)
+    case .conflict(var conflict):
+      conflict.copyEdit = stamp
+      return .conflict(conflict)
+    case .copies(let command, _): return .copies(command, stamp)
+    default: return self
+    }
+  }
+
   /// The kept write that the entry ends.
   package var settles: Revision? {
     switch self {

@@ -30,6 +30,8 @@ extension Entry {
   static let taggedVersion: UInt64 = 12
   /// The version that marks an entry with ``renewsKeys``. The entry's own version follows it.
   private static let renewalVersion: UInt64 = 13
+  /// The version that marks an entry with a ``GhostUpdate``. The update and the entry's own version follow it.
+  private static let ghostsVersion: UInt64 = 14
 
   /// The most bytes that an entry has beside its command.
   static let frameBytes = 336
@@ -43,6 +45,10 @@ extension Entry {
     }
     if startsLargeSwarm { writer.varint(Entry.largeSwarmVersion) }
     if renewsKeys { writer.varint(Entry.renewalVersion) }
+    if let ghosts = action.copyEdit?.ghosts {
+      writer.varint(Entry.ghostsVersion)
+      ghosts.encode(into: &writer)
+    }
     writer.varint(version)
     writer.string(author.name.string)
     writer.bool(via != nil)
@@ -75,6 +81,8 @@ extension Entry {
     if startsLargeSwarm { version = try reader.varint("entry.version") }
     let renewsKeys = version == Entry.renewalVersion
     if renewsKeys { version = try reader.varint("entry.version") }
+    let ghosts = version == Entry.ghostsVersion ? try GhostUpdate.decode(from: &reader) : nil
+    if ghosts != nil { version = try reader.varint("entry.version") }
     guard version <= Entry.taggedVersion, version != Entry.largeSwarmVersion else {
       throw reader.failure(.unknownVersion(version), "entry.version")
     }
@@ -83,12 +91,19 @@ extension Entry {
     let id = CommandID(high: try reader.fixed64("entry.id"), low: try reader.fixed64("entry.id"))
     let hash = try reader.fixed64("entry.request_hash")
     var failureCause: FailureCause?
-    let action: Action
+    var action: Action
     if version == Entry.taggedVersion {
       action = try Action(taggedFrom: &reader)
       try reader.finish("entry")
     } else {
       action = try Action(by: author, version: version, from: &reader, failureCause: &failureCause)
+    }
+    if let ghosts {
+      guard var stamp = action.copyEdit else {
+        throw reader.failure(.malformed("only the edit of a copy can have ghosts"), "entry.version")
+      }
+      stamp.ghosts = ghosts
+      action = action.replacingStamp(with: stamp)
     }
     self.init(author: author, via: via, id: id, requestHash: hash, action: action, version: version)
     self.sentAt = sentAt

@@ -37,11 +37,17 @@ enum CheckpointTable {
   static let copies: UInt8 = 19
   /// Writes that changed nothing, by key.
   static let unchangedWrites: UInt8 = 20
+  /// Copies whose key has been deleted, by ID.
+  static let outdatedCopies: UInt8 = 21
+  /// What refused edits have changed, by key.
+  static let ghosts: UInt8 = 22
 }
 
 extension CheckpointRecord.Position {
   /// Whether the id is the name of a key. Of one that is removed nothing may be left (rule §4.11).
-  package var namesKey: Bool { table == CheckpointTable.keys || table == CheckpointTable.unchangedWrites }
+  package var namesKey: Bool {
+    [CheckpointTable.keys, CheckpointTable.unchangedWrites, CheckpointTable.ghosts].contains(table)
+  }
 
   package var isOfCopy: Bool { table == CheckpointTable.copies }
 }
@@ -56,7 +62,8 @@ extension SwarmState {
     SavedTable(\.remembered.spent, isCountedIfEmpty: false), SavedTable(\.reservations, isCountedIfEmpty: false),
     SavedTable(\.questions, isCountedIfEmpty: false), SavedTable(\.tasks.counter, isCountedIfEmpty: false),
     SavedTable(\.conflicts, isCountedIfEmpty: false), SavedTable(\.copies, isCountedIfEmpty: false),
-    SavedTable(\.unchangedWrites, isCountedIfEmpty: false),
+    SavedTable(\.unchangedWrites, isCountedIfEmpty: false), SavedTable(\.copies.outdated, isCountedIfEmpty: false),
+    SavedTable(\.ghosts, isCountedIfEmpty: false),
   ]
 }
 

@@ -99,6 +99,7 @@ extension SwarmState {
     replicas.forgetRights(on: Set(forgotten.lazy.filter { $0.type == .counter }.map(\.key)))
     conflicts.forget(Set(forgotten.lazy.map(\.key)), upTo: horizon)
     unchangedWrites.forget(forgotten.lazy.map(\.key))
+    ghosts.forget { [state] in state.keys.slot(of: $0) == nil }
     if state.closeGaps() { scheduleIdleKeys() }
   }
 }

@@ -33,6 +33,7 @@ package struct SwarmState: Sendable {
   var conflicts = ConflictTable()
   var copies = CopyTable()
   var unchangedWrites = UnchangedWrites()
+  var ghosts = GhostTable()
   /// How the agents are linked; nil: nobody has asked since that may have changed.
   var links: Topology?
   /// What the entry did to proposals, and what a decision of it wrote.
@@ -105,6 +106,7 @@ package struct SwarmState: Sendable {
           .init(requestHash: entry.requestHash, outcome: outcome, time: time), as: key, deadlines: &deadlines)
       }
     }
+    if !copies.records.isEmpty { markCopies(ofKeysDeletedBy: changes) }
     if entry.renewsKeys, !outcome.isRepeat { renewKeys(after: outcome.result) }
     extendChain(payloadHash: payloadHash, appendedAt: appendedAt, outcome: outcome)
     return Applied(
@@ -195,7 +197,10 @@ package struct SwarmState: Sendable {
         try state.require(terms.checks)
         transaction.verdicts = terms.verdicts
         let (result, changes) = try execute(command, of: entry, in: &transaction, expired: expired, event: &event)
-        if let id = terms.settles, !result.isRefusal { conflicts.remove(id) }
+        if let id = terms.settles, !result.isRefusal {
+          endGhosts(ofKept: id, after: changes)
+          conflicts.remove(id)
+        }
         return (result, changes)
       case .settingsChange(let command, let replaced):
         guard settings.settings.fingerprint == replaced else { throw SettingsRefusal.changedMeanwhile }

@@ -78,6 +78,7 @@ package struct SwarmMachine: Sendable {
   var subscriberLimit = 64
   var copyFeeds = CopyFeeds()
   var copyRounds = CopyRounds()
+  var previewAnchors = PreviewAnchors()
   /// When old copies were last looked for, by journal time.
   var copiesSweptAt: Int64?
   var agentWatchers: [AgentWatcher] = []

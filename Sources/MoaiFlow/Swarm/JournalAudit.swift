@@ -131,8 +131,10 @@ package struct JournalAudit: Sendable {
   ) async {
     let whole = replayed.wholeCheckpoint()
     var expected: [CheckpointRecord.Position: [UInt8]] = [:]
-    // Release 9dea53e0 did not keep this table, so its contents depend on when the swarm was upgraded.
-    func isCompared(_ record: CheckpointRecord) -> Bool { record.position.table != CheckpointTable.unchangedWrites }
+    // Earlier releases did not keep these tables, so their contents depend on when the swarm was upgraded.
+    func isCompared(_ record: CheckpointRecord) -> Bool {
+      ![CheckpointTable.unchangedWrites, CheckpointTable.outdatedCopies].contains(record.position.table)
+    }
     for record in whole.upserted where isCompared(record) { expected[record.position] = record.bytes }
     if checkpoint.header != whole.header {
       problems.append(

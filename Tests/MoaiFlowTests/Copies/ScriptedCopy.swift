@@ -66,12 +66,16 @@ final class ScriptedCopy {
 
   func edit(_ operations: StateOperation..., at time: Int64 = 0) throws { try state.edit(operations, at: time) }
 
-  /// Sends one request, without reading the stream.
+  /// Sends one request, without reading the stream. After `stale_base`, it sends the edits again without a base.
   @discardableResult
   func send(at time: Int64 = 0) async throws -> CopyEdits {
     let next = state.nextRequest(at: time)
     let request = try #require(next)
-    state.take(try await swarm.run(.edit(state.openID, request, by: agent, via: nil)))
+    do { state.take(try await swarm.run(.edit(state.openID, request, by: agent, via: nil))) } catch {
+      guard case .refused(.copy(.staleBase)) = error, request.base != nil else { throw error }
+      _ = state.fail(with: error)
+      return try await send(at: time)
+    }
     return request
   }
 

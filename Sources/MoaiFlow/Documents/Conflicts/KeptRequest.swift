@@ -43,12 +43,13 @@ package struct KeptRequest: Sendable {
       writer.maybe(sight.scope) { $1.varint($0) }
       let flags = [
         sight.isRecreated, sight.isFromCopy, sight.followsRejected, sight.earlierWrite != nil, sight.run != nil,
-        !sight.rules.isEmpty, base != nil,
+        !sight.rules.isEmpty, base != nil, !sight.dependencies.isEmpty,
       ]
       writer.byte(flags.reversed().reduce(0) { $0 << 1 | ($1 ? 1 : 0) })
       if let earlier = sight.earlierWrite { encode(earlier, into: &writer) }
       sight.run?.encode(into: &writer)
       if !sight.rules.isEmpty { sight.rules.json.encode(into: &writer) }
+      if !sight.dependencies.isEmpty { sight.dependencies.encode(into: &writer) }
       base?.encode(into: &writer)
     }
     writer.maybe(lease) { $1.lease($0) }
@@ -75,7 +76,6 @@ extension KeptRequest {
       if try reader.bool("kept.certain") { values.certain = try DocumentPatch(from: &reader) }
       sight.scope = try reader.bool("kept.scope") ? try reader.varint("kept.scope") : nil
       let flags = try reader.byte("kept.flags")
-      guard flags < 128 else { throw reader.failure(.malformed("\(flags) has unknown flags"), "kept.flags") }
       sight.isRecreated = flags & 1 != 0
       sight.isFromCopy = flags & 2 != 0
       sight.followsRejected = flags & 4 != 0
@@ -88,6 +88,7 @@ extension KeptRequest {
         }
         sight.rules = rules
       }
+      if flags & 128 != 0 { sight.dependencies = try EditDependencies.decode(from: &reader) }
       if flags & 64 != 0 {
         bases[write.key] = try KeptBase(from: &reader)
         unrestored[write.key] = values

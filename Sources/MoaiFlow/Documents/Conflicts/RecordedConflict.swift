@@ -21,7 +21,12 @@ extension SwarmState {
     throws(StateRefusal) -> DocumentRefusal
   {
     _ = try state.apply(conflict.checks, in: &transaction, settings: settings.settings, agents: agents)
-    if let id = conflict.replaces { conflicts.remove(id) }
+    if let id = conflict.replaces {
+      if let kept = conflicts[id] {
+        for key in kept.keys { ghosts.move(from: id, to: revision, of: key, by: kept.author) }
+      }
+      conflicts.remove(id)
+    }
     if let request = conflict.kept {
       let record = ConflictTable.Record(
         author: author, time: time, keys: conflict.checks.stateKeys, conflicts: conflict.conflicts,

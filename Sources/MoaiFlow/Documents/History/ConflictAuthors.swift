@@ -14,6 +14,8 @@ struct ConflictAuthors {
   func naming(_ finding: Merger.Finding<MergeConflict>) -> MergeConflict {
     var conflict = finding.item
     conflict.key = snapshot.key
+    // The author's own refused edit caused this conflict.
+    if conflict.reason == .followsRejected { return conflict }
     // An ambiguous base has its positions in the base.
     if conflict.reason == .ambiguousBase, !isBaseCurrent { return conflict }
     if conflict.reason != .notFound || conflict.stored != nil { conflict.agent = author(at: finding.position) }

@@ -13,6 +13,7 @@ struct DocumentSnapshot: Sendable {
   let type: CRDTType?
   /// The rules of its policy.
   let rules: MergeRules
+  let schema: KeySchema?
   let agents: Agents
   let horizon: Revision
   let unchangedWrites: UnchangedWrites.Record

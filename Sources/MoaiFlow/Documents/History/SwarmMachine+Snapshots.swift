@@ -8,7 +8,8 @@ extension SwarmMachine {
     return DocumentSnapshot(
       key: key, record: record, revision: record == nil ? 0 : row?.revision ?? 0,
       unchangedSince: row?.revision ?? horizon,
-      type: record?.header.type ?? policy?.type, rules: policy?.merge ?? MergeRules(), agents: core.agents,
+      type: record?.header.type ?? policy?.type, rules: policy?.merge ?? MergeRules(), schema: policy?.schema,
+      agents: core.agents,
       horizon: horizon, unchangedWrites: core.unchangedWrites[key])
   }
 }

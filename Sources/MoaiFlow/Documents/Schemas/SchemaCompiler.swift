@@ -216,13 +216,17 @@ struct SchemaCompiler {
   // MARK: References
 
   private mutating func target(of reference: UTF8String, at path: DocumentPath) throws(WireError) -> Node {
-    guard reference.string.utf8.first == UInt8(ascii: "#"),
-      let target = DocumentPath(SchemaCompiler.percentDecoded(Array(reference.string.utf8.dropFirst())))
-    else {
+    guard let target = SchemaCompiler.path(ofReference: reference) else {
       throw error(at: path, ##"must point into this schema, as "#/$defs/Name" does; schemas are never fetched"##)
     }
     guard let json = root[path: target] else { throw error(at: path, "the schema has nothing at this path") }
     return node(json, at: target)
+  }
+
+  /// Nil unless the reference points into its own schema.
+  static func path(ofReference reference: UTF8String) -> DocumentPath? {
+    guard reference.string.utf8.first == UInt8(ascii: "#") else { return nil }
+    return DocumentPath(percentDecoded(Array(reference.string.utf8.dropFirst())))
   }
 
   private static func percentDecoded(_ bytes: [UInt8]) -> String {

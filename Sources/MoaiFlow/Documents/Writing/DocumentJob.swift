@@ -32,6 +32,7 @@ struct DocumentJob: Sendable {
     let base: RunBase?
     /// The kept write that a conflict of this edit replaces, because the edit includes it.
     let supersedes: Revision?
+    let dependence: EditDependence
   }
 
   /// The writes and checks, in the order of the request.
@@ -78,6 +79,17 @@ struct DocumentJob: Sendable {
     case .copyEdit(let run): WriteTerms(copyEdit: run.stamp)
     }
   }
+
+  /// The stamp for an entry that refuses the job. Nil unless the job is a copy's edit.
+  func stamp(ifRefusedFor cause: Ghost.Cause) -> CopyEditStamp? {
+    guard case .copyEdit(let run) = origin else { return nil }
+    var stamp = run.stamp
+    stamp.ghosts = run.dependence.update(ifRefusedFor: cause)
+    return stamp
+  }
+
+  /// The parts of a copy's edit that may depend on a refused one.
+  var guessedParts: [DocumentPath] { if case .copyEdit(let run) = origin { run.dependence.guesses } else { [] } }
 
   /// The kept write that a conflict of this job replaces.
   var supersedes: Revision? { if case .copyEdit(let run) = origin { run.supersedes } else { terms.settles } }

@@ -51,9 +51,9 @@ struct DocumentPlanner: Sendable {
       let bytes = max(versions.snapshot.size, document.size)
       func evaluate(seeing sight: DocumentSight) async throws(SwarmError) -> DocumentEvaluation {
         try await MergeLane.run(for: versions.epoch, bytes: bytes) {
-          [job, rules = versions.snapshot.rules] () throws(SwarmError) in
+          [job, rules = versions.snapshot.rules, schema = versions.snapshot.schema] () throws(SwarmError) in
           try document.evaluate(
-            on: stored, of: write.key, seeing: sight, rules: rules, choices: job.choices, field: field)
+            on: stored, of: write.key, seeing: sight, rules: rules, schema: schema, choices: job.choices, field: field)
         }
       }
       var sight = base.sight
@@ -73,6 +73,11 @@ struct DocumentPlanner: Sendable {
         if sight.earlierWrite != nil { evaluation = try await evaluate(seeing: sight) }
       }
       sights[write.key] = sight
+      if case .value(let written) = document.content {
+        evaluation.combined += job.guessedParts.map {
+          CombinedChange(path: $0, reason: .bothChanged, value: written[path: $0] ?? .null)
+        }
+      }
       let authors = try await versions.authors(for: evaluation, since: base.token?.revision)
       conflicts += evaluation.conflicts.map(authors.naming)
       conflictCount += evaluation.conflictCount
@@ -207,7 +212,8 @@ struct DocumentPlanner: Sendable {
     let size = versions.values.reduce(0) { $0 + $1.snapshot.size }
     var refusal = await MergeLane.run(for: versions.first?.value.epoch, bytes: size) { [job, fits, versions] in
       let summary = conflicts.prefix(DocumentResult.conflictLimit).map(\.shortened)
-      var refusal = RecordedConflict(checks: checks, conflicts: summary, count: count, copyEdit: job.terms.copyEdit)
+      let stamp = job.stamp(ifRefusedFor: conflicts.allSatisfy { $0.reason == .followsRejected } ? .dependence : .rival)
+      var refusal = RecordedConflict(checks: checks, conflicts: summary, count: count, copyEdit: stamp)
       var room = ConflictTable.recordByteLimit
       let areSmall = conflicts.allSatisfy { conflict in
         room -= [conflict.base, conflict.stored, conflict.written].reduce(0) { $0 + ($1?.encodedSize ?? 0) }

@@ -14,6 +14,7 @@ struct DocumentSight: Sendable, Hashable {
   var isFromCopy = false
   /// Whether ``value`` includes an edit that was rejected afterwards.
   var followsRejected = false
+  var dependencies = EditDependencies()
   /// The value that the author last sent, if the write may repeat a part of it. See ``Merger/earlierWrite``.
   var earlierWrite: StateValue?
   /// The exact change of ``value``, if the write is a copy's run of typing.
@@ -44,7 +45,7 @@ extension DocumentWrite {
   ///
   /// - Parameter choices: the sides that a settlement chose, by ``MergeConflict/withoutPosition``.
   func evaluate(
-    on stored: StateValue?, of key: StateKey?, seeing sight: DocumentSight, rules: MergeRules,
+    on stored: StateValue?, of key: StateKey?, seeing sight: DocumentSight, rules: MergeRules, schema: KeySchema? = nil,
     choices: [MergeConflict: MergeConflict.Side],
     field: String
   ) throws(SwarmError) -> DocumentEvaluation {
@@ -59,6 +60,9 @@ extension DocumentWrite {
     merger.earlierWrite = sight.earlierWrite
     merger.countsRepeats = sight.isFromCopy
     merger.run = sight.run
+    merger.refusedRecords = sight.dependencies.records.compactMap { RefusedRecord(at: $0, in: sight.value) }
+    merger.blamesRefusals = sight.dependencies.hasNoRival
+    if let schema { merger.hasNonzeroDefault = schema.hasNonzeroDefault }
     var sight = sight
     var value = stored
     var sent: StateValue?
@@ -81,7 +85,7 @@ extension DocumentWrite {
       case .value(let written):
         var second = merger
         value = merger.merge(sight.value, stored, written)
-        let lost = sight.followsRejected ? merger.lostChangesOfFollower(from: sight.value, to: written) : []
+        let lost = sight.followsRejected ? merger.lostChangesOfFollower(seeing: sight, written: written) : []
         if !lost.isEmpty, merger.conflictCount == 0 {
           value = second.merge(sight.value, stored, try written.undoing(lost, field: field))
         }
@@ -161,11 +165,14 @@ extension Merger {
   /// for which the merge has already found a conflict are skipped.
   ///
   /// - Returns: the changes for which the stored side wins.
-  fileprivate mutating func lostChangesOfFollower(from seen: StateValue?, to written: StateValue) -> [DocumentChange] {
-    let found = (conflicts + dropped).prefix(DocumentResult.conflictLimit).map(\.item.path.segments)
-    let changes = DocumentPatch.steps(from: seen, to: written).filter { change in
-      !change.onlyInserts && !survivesRejection(change)
-        && !found.contains { zip($0, change.path.segments).allSatisfy(==) }
+  fileprivate mutating func lostChangesOfFollower(seeing sight: DocumentSight, written: StateValue) -> [DocumentChange]
+  {
+    let found =
+      (conflicts + dropped).prefix(DocumentResult.conflictLimit).map(\.item.path.segments)
+      + sight.dependencies.records.map(\.segments)
+    let changes = DocumentPatch.steps(from: sight.value, to: written).filter { change in
+      let isLost = sight.dependencies.sums.contains(change.path) || !change.onlyInserts && !survivesRejection(change)
+      return isLost && !found.contains { zip($0, change.path.segments).allSatisfy(==) }
     }
     return changes.filter { change in
       within(change.path, []) { $0.conflict(.followsRejected, change.old, change.old, change.new) } == .stored

@@ -26,9 +26,9 @@ extension DocumentVersions {
   func place(_ run: DocumentJob.CopyRun) async throws(SwarmError) -> Result<PatchWrite, UnplacedRun> {
     let rules = snapshot.rules.adding(run.sight.rules)
     let isTyping = { (step: DocumentChange) in step.splice != nil && rules.isTyped(step.path) }
-    guard let type = snapshot.type, !run.sight.followsRejected, run.steps.allSatisfy(isTyping) else {
-      return .failure(.unknown)
-    }
+    guard let type = snapshot.type, run.steps.allSatisfy(isTyping), !run.sight.followsRejected, !run.sight.isRecreated,
+      run.sight.dependencies.isEmpty, run.dependence.guesses.isEmpty
+    else { return .failure(.unknown) }
     var steps = run.steps
     let stored = currentValue()
     if run.sight.value != stored {
@@ -60,14 +60,16 @@ extension DocumentVersions {
     return RunBase(revision: entry, missed: moved.foreign)
   }
 
+  /// The most patches that one search reads.
+  var linkLimit: Int { min(Self.movingLimit.changes, Self.movingLimit.bytes / max(1, snapshot.size)) }
+
   /// The key's patches after a revision, oldest first. Nil if they are too many, or one change was not a patch.
   func links(after base: Revision) async throws(SwarmError) -> [DocumentLink]? {
-    let limit = min(Self.movingLimit.changes, Self.movingLimit.bytes / max(1, snapshot.size))
     guard snapshot.record != nil else { return nil }
     var links: [DocumentLink] = []
     var position = snapshot.revision
     while position > base {
-      guard links.count < limit, let link = try await link(at: position), link.previous > 0 else { return nil }
+      guard links.count < linkLimit, let link = try await link(at: position), link.previous > 0 else { return nil }
       links.append(link)
       position = link.previous
     }
@@ -95,6 +97,11 @@ extension DocumentVersions {
         moved.foreign += steps
       }
       guard moved.own.count * moved.foreign.count <= Self.movingLimit.pairs else { return .failure(.unknown) }
+      // After a change of identity, the same place is in another record.
+      let ids = moved.foreign.filter { [fields = rules.idFields] in $0.path.segments.last.map(fields.contains) == true }
+      guard !ids.contains(where: { id in moved.own.contains { id.path.mayIdentifyParent(of: $0.path) } }) else {
+        return .failure(.unknown)
+      }
       guard let collision = moved.own.move(past: &moved.foreign) else { return .success(moved) }
       return .failure(collision.isWithRemoval ? .contested : .unknown)
     }
@@ -124,5 +131,15 @@ extension PatchWrite {
     value = next
     if steps.count == 1, steps[0].offset != nil { steps[0].isContested = !report.duplicates.isEmpty }
     return steps
+  }
+}
+
+extension DocumentPath {
+  /// Whether this field can be in an object that holds another path. Any two indices match, because items move.
+  fileprivate func mayIdentifyParent(of other: DocumentPath) -> Bool {
+    segments.count <= other.segments.count
+      && zip(segments.dropLast(), other.segments).allSatisfy {
+        $0 == $1 || Int($0.string) != nil && Int($1.string) != nil
+      }
   }
 }

@@ -59,6 +59,7 @@ extension Swarm {
         let result = await rehearsal.run(documentCache.validValues)
         if let duplicate = result.duplicate { throw .refused(.state(duplicate)) }
         terms.verdicts = result.verdicts
+        if result.refusal != nil, terms.copyEdit?.count == 1 { terms.copyEdit = job.stamp(ifRefusedFor: .invalid) }
         terms.checks += rehearsal.unguardedKeys
         planned.stage = .planned(terms)
       }

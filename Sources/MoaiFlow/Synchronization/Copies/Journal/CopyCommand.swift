@@ -35,6 +35,8 @@ package struct CopyEditStamp: Sendable, Hashable {
   package let first: UInt64
   /// The number of edits.
   package var count: UInt64 = 1
+  /// Set if the edit changes its agent's ghosts. The entry stores it in front of its version.
+  var ghosts: GhostUpdate?
 
   /// The number of the entry's first edit.
   package var start: UInt64 { number + 1 - count }

@@ -54,6 +54,7 @@ struct CopyTable: Sendable {
   /// When each closed copy closed. A delayed request could otherwise open it again, and repeat its edits.
   private(set) var closed: [ReplicaID: Int64] = [:]
   private var byKey: [StateKey: Set<ReplicaID>] = [:]
+  var outdated = OutdatedCopies()
   var dirty: Set<ReplicaID> = []
   /// The copies that the current entry opened or closed, or whose edits it decided or hid.
   var touched: [ReplicaID] = []
@@ -78,6 +79,7 @@ struct CopyTable: Sendable {
   mutating func forget(_ copy: ReplicaID) {
     if closed.removeValue(forKey: copy) != nil { dirty.insert(copy) }
     guard let record = records.removeValue(forKey: copy) else { return }
+    outdated[copy] = nil
     byKey[record.key]?.remove(copy)
     if byKey[record.key]?.isEmpty == true { byKey[record.key] = nil }
     dirty.insert(copy)

@@ -63,6 +63,7 @@ extension SwarmState {
       record.absentSince = nil
     }
     copies.touched.append(opening.copy)
+    markIfOutdated(opening)
   }
 
   // MARK: Edits
@@ -90,6 +91,9 @@ extension SwarmState {
       record.rejection = CopyRejection(first: edit.start, last: edit.number, refusal: refusal)
     }
     copies.touched.append(edit.copy)
+    if let update = edit.ghosts, update.isAfterRefusal == (result.copyEditRefusal != nil) {
+      ghosts.replace(with: update.ghosts, of: record.key, by: record.owner, at: revision)
+    }
     if result.copyEditRefusal != nil {
       let lost = LostEdit(agent: record.owner, revision: revision, reason: .rejected, winner: nil, path: .root)
       copies.note(lost, of: edit.copy, at: revision)

@@ -18,6 +18,8 @@ extension CopyRequestHandler {
     guard request.edits.last?.number ?? 0 > record.decided else { return }
     var value: StateValue?
     if let base = request.base { value = try await swarm.value(of: record.key, at: base, for: copy) }
+    try await checkPreviews(of: request, on: value)
+    var ghosts = ghosts
     var applier = StepApplier(valueBytes: (value?.encodedSize ?? 0) + request.leadingBytes)
     var rest = request.edits[...]
     var longest = startsAfterRefusal ? 1 : rest.count
@@ -37,7 +39,7 @@ extension CopyRequestHandler {
         if applier.isExhausted {
           guard next.number == first, !isDecided else { return }
           let problem = "the edit's steps take too much work; send them in ascending order, or split the edit"
-          return try await reject(next.number, because: .invalid(field: "", problem))
+          return try await reject(stamp(next.number), because: .invalid(field: "", problem))
         }
         if request.base != nil { throw .refused(.copy(.staleBase(copy))) }
         throw .invalid(field: "/edits/\(next.number - first)", "has a step that does not fit the value")
@@ -45,13 +47,13 @@ extension CopyRequestHandler {
       // A `from` comes from a comparison, so it cannot place typing in a text that it changes.
       if isDecided || run.firstEdit.from.contains(where: { editedTexts.contains($0.path) }) { base = nil }
       base?.missed.insert(contentsOf: run.firstEdit.from.reversed().map(\.inverse), at: 0)
-      switch isDecided ? nil : try await merge(run, from: seen, at: base, to: written) {
+      switch isDecided ? nil : try await merge(run, from: seen, at: base, to: written, ghosts: &ghosts) {
       case .stopped?: return
       case .full(let error)?:
         guard let longer = run.shrunk(by: rest.dropFirst(run.numbers.count)),
           let smaller = try? applier.apply(longer.steps, to: seen)
         else { throw error }
-        switch try await merge(longer, from: seen, at: base, to: smaller) {
+        switch try await merge(longer, from: seen, at: base, to: smaller, ghosts: &ghosts) {
         case .applied, .stopped: return
         case .split, .full: throw error
         }
@@ -79,20 +81,27 @@ extension CopyRequestHandler {
     if case .document(.conflict) = rejection.refusal { return false } else { return true }
   }
 
-  private func merge(_ run: EditRun, from seen: StateValue?, at base: RunBase?, to written: StateValue?)
+  private func merge(
+    _ run: EditRun, from seen: StateValue?, at base: RunBase?, to written: StateValue?, ghosts: inout Ghosts
+  )
     async throws(SwarmError) -> Progress
   {
     var stamp = stamp(run.numbers.upperBound)
     stamp.count = UInt64(run.numbers.count)
+    let (dependence, document) = try await judge(run, from: seen, to: written, ghosts: ghosts)
+    var run = run
+    if !dependence.followsRejected { run.clearMark() }
+    stamp.ghosts = dependence.updateIfApplied
     do throws(SwarmError) {
+      if case .erased(let refusal) = document { throw .refused(refusal) }
       guard var written else { throw .invalid(field: "", "an edit cannot remove the key; delete it instead") }
       if !run.firstEdit.from.isEmpty { try seen?.checkAsDocument(field: "") }
       let merge = DocumentMerge(
         prefer: run.firstEdit.overwrites ? .written : nil,
         sameChange: run.firstEdit.hasNumericStrings ? .numericStrings : .standard)
       var sight = DocumentSight(
-        value: seen, isFromCopy: true, followsRejected: run.firstEdit.followsRejected, run: run.typing,
-        rules: run.firstEdit.rules)
+        value: seen, isRecreated: document == .recreated, isFromCopy: true, followsRejected: dependence.followsRejected,
+        dependencies: dependence.dependencies, run: run.typing, rules: run.firstEdit.rules)
       let supersedes = try await takeOverKeptRun(before: run, &sight)
       var base = base
       if run.numbers.lowerBound == record.decided + 1, let before = try await valueBeforeRival(of: sight, at: base),
@@ -103,21 +112,27 @@ extension CopyRequestHandler {
         written = own
         base = nil
       }
-      let edit = DocumentJob.CopyRun(stamp: stamp, sight: sight, steps: run.steps, base: base, supersedes: supersedes)
+      let edit = DocumentJob.CopyRun(
+        stamp: stamp, sight: sight, steps: run.steps, base: base, supersedes: supersedes, dependence: dependence)
+      let write = DocumentWrite(.value(written), merge: merge, isKept: dependence.isWorthKeeping)
       let job = DocumentJob(
-        writes: [WriteRequest(record.key, document: DocumentWrite(.value(written), merge: merge))], command: nil,
+        writes: [WriteRequest(record.key, document: write)], command: nil,
         origin: .copyEdit(edit))
       let request = Request(author: record.owner, via: via, body: .write([]))
       let outcome = try await swarm.perform(job, for: request, id: swarm.options.makeCommandID(), readsBack: false)
         .outcome
-      guard let refusal = outcome.result.copyEditRefusal else { return .applied(edit, at: outcome.revision) }
+      guard let refusal = outcome.result.copyEditRefusal else {
+        ghosts = dependence.ghosts
+        return .applied(edit, at: outcome.revision)
+      }
       // Without an entry, the edit has no outcome yet.
       if outcome.revision == 0 { throw .refused(refusal) }
       return stamp.isDecided(by: outcome.result) || outcome.result.skipsCopyEdit ? .stopped : .split
     } catch {
       if case .overLimit = error { return .full(error) }
-      if stamp.count > 1, error.rejectsEdit { return .split }
-      try await reject(stamp.number, because: error)
+      if stamp.count > 1, error.rejectsEdit, !document.isErased { return .split }
+      if error.rejectsEdit { stamp.ghosts = dependence.update(ifRefusedFor: .invalid) }
+      try await reject(stamp, because: error)
       return .stopped
     }
   }

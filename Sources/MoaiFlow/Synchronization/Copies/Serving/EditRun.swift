@@ -59,6 +59,9 @@ struct EditRun {
     return run
   }
 
+  /// Treats the run as if its client had not marked it with `follows_rejected`.
+  mutating func clearMark() { firstEdit.followsRejected = false }
+
   /// Nil unless it is one text step.
   var typing: TypedRun? {
     guard steps.count == 1, let splice = steps[0].splice else { return nil }

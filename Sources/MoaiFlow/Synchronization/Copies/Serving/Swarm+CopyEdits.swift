@@ -8,26 +8,37 @@ extension Swarm {
   ) async throws(SwarmError) -> CopyReceipt {
     // A flush must see the writes that other hubs have acknowledged.
     if request.edits.isEmpty, isShared { try await catchUp(isLinearizable: false) }
-    let (record, rules, _) = try await look(at: copy, by: author)
-    if let first = request.edits.first, record.rejection?.last ?? 0 < first.number {
-      let handler = CopyRequestHandler(
-        swarm: self, copy: copy, record: record, rules: rules, via: via, first: first.number)
+    guard let first = request.edits.first else { return try await receipt(for: copy, by: author) }
+    let handler = try await handler(for: copy, by: author, via: via, first: first.number)
+    if handler.record.rejection?.last ?? 0 < first.number {
       if first.isPatch { try await handler.merge(request) } else { try await handler.write(request.edits) }
     }
-    return try await look(at: copy, by: author).receipt
+    let receipt = try await receipt(for: copy, by: author)
+    if request.base == nil, receipt.accepted == request.edits.last?.number, case .doubted(let base)? = handler.anchor {
+      await setAnchor(.trusted(base), of: copy)
+    }
+    return receipt
   }
 
-  private func look(at copy: ReplicaID, by author: AgentID) async throws(SwarmError) -> (
-    record: CopyRecord, rules: MergeRules, receipt: CopyReceipt
-  ) {
+  private func handler(for copy: ReplicaID, by author: AgentID, via: AgentID?, first: UInt64) async throws(SwarmError)
+    -> CopyRequestHandler
+  {
     try await retryingAfterCatchUp { (machine) throws(SwarmError) in
-      if let stopped = machine.stopped { throw stopped }
-      guard let record = machine.core.copies[copy] else { throw .refused(.copy(.unknown(copy))) }
-      guard record.owner == author else { throw .refused(.copy(.notYours(copy))) }
+      let record = try machine.record(of: copy, by: author)
+      return CopyRequestHandler(
+        swarm: self, copy: copy, record: record,
+        rules: machine.core.settings.settings.policy(for: record.key)?.merge ?? MergeRules(), via: via, first: first,
+        ghosts: machine.core.ghosts[record.key, author], outdatedMark: machine.core.copies.outdated[copy],
+        anchor: machine.previewAnchors[copy])
+    }
+  }
+
+  private func receipt(for copy: ReplicaID, by author: AgentID) async throws(SwarmError) -> CopyReceipt {
+    try await retryingAfterCatchUp { (machine) throws(SwarmError) in
+      let record = try machine.record(of: copy, by: author)
       let changed = machine.core.state.keys.slot(of: record.key).map { machine.core.state.keys[$0].revision } ?? 0
       let cursor = Cursor(epoch: machine.epoch, revision: max(changed, record.newsRevision))
-      let rules = machine.core.settings.settings.policy(for: record.key)?.merge ?? MergeRules()
-      return (record, rules, CopyReceipt(accepted: record.decided, cursor: cursor))
+      return CopyReceipt(accepted: record.decided, cursor: cursor)
     }
   }
 
@@ -77,6 +88,13 @@ struct CopyRequestHandler {
   let rules: MergeRules
   let via: AgentID?
   let first: UInt64
+  /// The agent's ghosts before the request.
+  let ghosts: Ghosts
+  let outdatedMark: OutdatedCopies.Mark?
+  let anchor: PreviewAnchors.Anchor?
+
+  /// The revision of the copy's last decided edit, or 0.
+  var lastEdit: Revision { record.editRevisions?.upperBound ?? 0 }
 
   func stamp(_ number: UInt64) -> CopyEditStamp { CopyEditStamp(copy: copy, number: number, first: first) }
 
@@ -86,7 +104,7 @@ struct CopyRequestHandler {
     let isCareful = record.rejection.map { $0.last + Self.carefulEdits >= first } ?? false
     while let next = rest.first {
       let (deltas, problem) = await swarm.deltas(of: isCareful ? rest.prefix(1) : rest, of: copy, to: record.key)
-      if let problem, deltas.isEmpty { return try await reject(next.number, because: problem) }
+      if let problem, deltas.isEmpty { return try await reject(stamp(next.number), because: problem) }
       let requests = zip(rest, deltas).map { edit, delta in
         var request = Request(author: record.owner, via: via, body: .replica(.delta(delta)))
         request.stage = .planned(WriteTerms(copyEdit: stamp(edit.number)))
@@ -99,7 +117,7 @@ struct CopyRequestHandler {
   }
 
   /// Gives an edit that can never be applied its outcome. Any other error is thrown, so that the client retries.
-  func reject(_ number: UInt64, because error: SwarmError) async throws(SwarmError) {
+  func reject(_ stamp: CopyEditStamp, because error: SwarmError) async throws(SwarmError) {
     let refusal: Refusal
     switch error {
     case .refused(let reason): refusal = reason
@@ -107,12 +125,19 @@ struct CopyRequestHandler {
     default: throw error
     }
     let entry = Entry(
-      .reject(refusal), by: record.owner, via: via, id: swarm.options.makeCommandID(), edit: stamp(number))
+      .reject(refusal), by: record.owner, via: via, id: swarm.options.makeCommandID(), edit: stamp)
     _ = try await swarm.submit(entry).get()
   }
 }
 
 extension SwarmMachine {
+  fileprivate func record(of copy: ReplicaID, by author: AgentID) throws(SwarmError) -> CopyRecord {
+    if let stopped { throw stopped }
+    guard let record = core.copies[copy] else { throw .refused(.copy(.unknown(copy))) }
+    guard record.owner == author else { throw .refused(.copy(.notYours(copy))) }
+    return record
+  }
+
   /// An edit with operations as a delta, whose dots make the copy's earlier edits count as seen.
   fileprivate func delta(for edit: CopyEdit, of copy: ReplicaID, to key: StateKey) -> ReplicaDelta? {
     guard case .operations(let operations, let base, let age) = edit.content else { return nil }

@@ -1,0 +1,193 @@
+import MoaiCRDT
+
+/// Decides whether a copy's edit builds on a refused one, and which ghosts it leaves (rule §5.12).
+///
+/// A client marks every edit near a refused one with `follows_rejected`. This narrows that mark to the edits that touch
+/// a ghost, and finds the dependent edits that a mark would let through.
+struct EditDependence: Sendable {
+  /// What the decision needs to know of the key.
+  struct Context: Sendable {
+    let stored: StateValue?
+    let rules: MergeRules
+    let schema: KeySchema?
+  }
+
+  private let edit: Ghosts.EditID
+  private let seen: StateValue?
+  private let written: StateValue?
+  private let rules: MergeRules
+  /// The ghosts as the swarm has them.
+  private let known: Ghosts
+  /// The ghosts once the edit is applied.
+  private(set) var ghosts: Ghosts
+  /// The sums in which the edit takes back a refused amount, with that amount.
+  private var cancellations: [[UInt64]: Double] = [:]
+
+  /// Whether the edit keeps its mark.
+  private(set) var followsRejected: Bool
+  private(set) var dependencies = EditDependencies()
+  /// The parts that may depend on a refused edit, although they touch no ghost.
+  private(set) var guesses: [DocumentPath] = []
+  /// False if settling the edit would take back an amount that nothing can apply.
+  private(set) var isWorthKeeping = true
+
+  /// - Parameter followsUnknownRefusal: whether the previous edit was refused without leaving ghosts.
+  init(
+    of edit: Ghosts.EditID, from seen: StateValue?, to written: StateValue?, isMarked: Bool,
+    followsUnknownRefusal: Bool, ghosts known: Ghosts, in context: Context
+  ) {
+    self.edit = edit
+    self.seen = seen
+    self.written = written
+    self.known = known
+    rules = context.rules
+    ghosts = known
+    followsRejected = isMarked
+    if followsUnknownRefusal { ghosts.coverWholeDocument(showing: seen) }
+    guard !ghosts.parts.isEmpty else { return }
+    let parts = EditedPart.all(from: seen, to: written, rules: rules)
+    let shown = endGhosts(beside: parts, isMarked: isMarked, stored: context.stored)
+    judge(parts, showsGhost: !shown.isEmpty, schema: context.schema)
+    var result = PartFinder(written, rules: rules)
+    for index in ghosts.parts.indices where shown.contains(ghosts.parts[index].path) {
+      ghosts.parts[index].shown = result.hash(at: ghosts.parts[index].path)
+    }
+  }
+
+  /// Drops the ghosts that the author no longer sees, and returns the paths of those that it has seen.
+  private mutating func endGhosts(beside parts: [EditedPart], isMarked: Bool, stored: StateValue?) -> Set<[UInt64]> {
+    var seen = PartFinder(seen, rules: rules)
+    var stored = PartFinder(stored, rules: rules)
+    let fields = Set(parts.map(\.hashes.first))
+    var shown: Set<[UInt64]> = []
+    ghosts.parts.removeAll { ghost in
+      // A typed preview starts at the confirmed value, so only an edit of the same field shows what its author saw.
+      let isInField = ghost.path.isEmpty || fields.contains(ghost.path.first) || fields.contains(nil)
+      guard isInField || isMarked else { return false }
+      guard seen.hash(at: ghost.path) == ghost.shown else { return isInField }
+      if ghost.isCreated || !isMarked, stored.hash(at: ghost.path) == ghost.shown { return true }
+      shown.insert(ghost.path)
+      return false
+    }
+    return shown
+  }
+
+  private mutating func judge(_ parts: [EditedPart], showsGhost: Bool, schema: KeySchema?) {
+    // A removal may have made way for a refused item.
+    var depends = !showsGhost || parts.contains { $0.kind == .removed }
+    var causes: Set<Ghost.Cause> = []
+    for part in parts {
+      for ghost in ghosts.parts where zip(ghost.path, part.hashes).allSatisfy(==) {
+        causes.insert(ghost.cause)
+        if ghost.isCreated, part.hashes.count >= ghost.path.count {
+          let record = DocumentPath(part.oldSteps.prefix(ghost.path.count))
+          if !dependencies.records.contains(record) { dependencies.records.append(record) }
+        } else if case .sum(let amount) = part.kind {
+          if followsRejected { judge(amount, of: part, after: ghost, schema: schema) }
+        } else {
+          depends = true
+        }
+      }
+    }
+    dependencies.hasNoRival = followsRejected && !causes.isEmpty && !causes.contains(.rival)
+    guard followsRejected, !depends, dependencies.records.isEmpty, cancellations.isEmpty else { return }
+    let replaced = parts.filter { $0.kind == .replaced && !$0.onlyInserts }.map { DocumentPath($0.steps) }
+    guard !replaced.contains(where: { rules.refusesGuesses(at: $0.segments) }) else { return }
+    followsRejected = false
+    guesses += replaced
+  }
+
+  private mutating func judge(_ amount: Double, of part: EditedPart, after ghost: Ghost, schema: KeySchema?) {
+    // Refusing every marked sum would stop counters, and refusing every opposite amount would stop deposits.
+    if let refused = ghost.amounts.first(where: { abs($0 + amount) <= part.tolerance }),
+      schema?.hasBound(at: part.steps) == true
+    {
+      cancellations[part.hashes] = refused
+      dependencies.sums.append(DocumentPath(part.steps))
+      if ghost.cause == .invalid { isWorthKeeping = false }
+    } else if ghost.amounts.contains(where: { $0 * amount < 0 }) {
+      guesses.append(DocumentPath(part.steps))
+    }
+  }
+
+  /// Notes whether the edit was made in a deleted document.
+  mutating func noteDeletion(at revision: Revision?) {
+    ghosts.outdatedEdit = revision.map { .init(result: written?.contentHash ?? 0, deletedAt: $0) }
+  }
+
+  // MARK: Outcomes
+
+  /// Nil if applying the edit changes no ghost.
+  var updateIfApplied: GhostUpdate? { ghosts == known ? nil : GhostUpdate(ghosts: ghosts, isAfterRefusal: false) }
+
+  func update(ifRefusedFor cause: Ghost.Cause) -> GhostUpdate {
+    var ghosts = ghosts
+    ghosts.lastRefusal = edit
+    // The ghosts of a deleted document must not meet the items of its successor.
+    let parts = ghosts.outdatedEdit == nil ? EditedPart.all(from: seen, to: written, rules: rules) : []
+    let ordered = parts.filter { $0.kind == .created } + parts.filter { $0.kind != .created }
+    for part in ordered.prefix(Ghosts.limit + 1) {
+      ghosts.add(part, cause: cause, cancelling: cancellations[part.hashes])
+    }
+    if ghosts.parts.count > Ghosts.limit { ghosts.coverWholeDocument(showing: written) }
+    return GhostUpdate(ghosts: ghosts, isAfterRefusal: true)
+  }
+}
+
+extension Ghosts {
+  fileprivate mutating func add(_ part: EditedPart, cause: Ghost.Cause, cancelling cancelled: Double?) {
+    let isCreated = part.kind == .created
+    let index = parts.firstIndex { $0.path == part.hashes && $0.isCreated == isCreated } ?? parts.count
+    if index == parts.count { parts.append(Ghost(path: part.hashes, isCreated: isCreated, cause: cause, shown: 0)) }
+    parts[index].shown = part.new?.contentHash ?? 0
+    guard case .sum(let amount) = part.kind else { return }
+    if let position = cancelled.flatMap(parts[index].amounts.firstIndex) {
+      parts[index].amounts.remove(at: position)
+    } else {
+      parts[index].amounts = (parts[index].amounts + [amount]).suffix(Ghost.amountLimit)
+      if cause == .invalid { parts[index].cause = .invalid }
+    }
+  }
+
+  /// Makes every marked edit keep its mark. If there is no room, it drops the ghosts that this makes least useful.
+  fileprivate mutating func coverWholeDocument(showing value: StateValue?) {
+    parts.removeAll { $0.path.isEmpty && !$0.isCreated }
+    if parts.count >= Ghosts.limit {
+      parts = parts.filter { $0.isCreated || !$0.amounts.isEmpty }.suffix(Ghosts.limit - 1)
+    }
+    parts.append(Ghost(path: [], isCreated: false, cause: .rival, shown: value?.contentHash ?? 0))
+  }
+}
+
+extension EditedPart {
+  fileprivate var onlyInserts: Bool {
+    if let old = old?.text, let new = new?.text { return TextSplice(from: old, to: new).old.count == 0 }
+    return DocumentPatch.steps(from: old, to: new).allSatisfy(\.onlyInserts)
+  }
+}
+
+/// How an edit depends on refused edits. It is kept with the edit, so that a settlement finds the same conflicts.
+struct EditDependencies: Sendable, Hashable {
+  /// The items and records that a refused edit created, as paths in the value that the author saw.
+  var records: [DocumentPath] = []
+  /// The sums in which the edit takes back a refused amount, as paths in the edited value.
+  var sums: [DocumentPath] = []
+  /// Whether no other agent caused those refusals, so that no conflict may name one.
+  var hasNoRival = false
+
+  var isEmpty: Bool { self == EditDependencies() }
+
+  func encode(into writer: inout ByteWriter) {
+    for paths in [records, sums] { writer.list(paths) { $1.path($0) } }
+    writer.bool(hasNoRival)
+  }
+
+  static func decode(from reader: inout ByteReader) throws(DecodingFailure) -> EditDependencies {
+    func paths(_ field: String) throws(DecodingFailure) -> [DocumentPath] {
+      try reader.list(field) { reader throws(DecodingFailure) in try reader.path(field) }
+    }
+    let records = try paths("dependencies.records")
+    let sums = try paths("dependencies.sums")
+    return EditDependencies(records: records, sums: sums, hasNoRival: try reader.bool("dependencies.no_rival"))
+  }
+}
