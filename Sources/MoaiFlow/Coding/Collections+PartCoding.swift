@@ -70,9 +70,11 @@ extension Dictionary: PartDecodable where Key: Decodable, Value: Decodable {
       let name = CodingPlace.Key(stringValue: field.name.string)
       let source = decoder.field(name, .string(field.name)).withoutRepair
       let key = if let codingKey { codingKey.init(codingKey: name) as? Key } else { source.key(Key.self) }
-      result.updateValue(
-        try decoder.field(name, field.value).decode(Value.self),
-        forKey: try source.expect("a key of the type \(Key.self)", key))
+      let value = try decoder.field(name, field.value).decode(Value.self)
+      let found = try source.expect("a key of the type \(Key.self)", key)
+      // Of two equal keys, the last one must give both the spelling and the value.
+      result.removeValue(forKey: found)
+      result.updateValue(value, forKey: found)
     }
     if codingKey == nil { decoder.session.forms.insert(.portable) }
     return result

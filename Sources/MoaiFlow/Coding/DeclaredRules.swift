@@ -1,3 +1,5 @@
+import MoaiCRDT
+
 #if canImport(FoundationEssentials)
   public import FoundationEssentials
 #else
@@ -21,8 +23,20 @@ public protocol MergeRuleWrapper: Codable {
 ///     @Summed var tokensByModel: [String: Int] = [:]
 @propertyWrapper public struct Summed<Value: Summable>: MergeRuleWrapper, Hashable {
   public var wrappedValue: Value
+  /// The value at its creation, which is usually the property's default.
+  fileprivate let start: Value
 
-  public init(wrappedValue: Value) { self.wrappedValue = wrappedValue }
+  public init(wrappedValue: Value) {
+    self.wrappedValue = wrappedValue
+    start = wrappedValue
+  }
+
+  public static func == (left: Self, right: Self) -> Bool { left.wrappedValue == right.wrappedValue }
+  public func hash(into hasher: inout Hasher) { hasher.combine(wrappedValue) }
+}
+
+extension Summed: CustomReflectable {
+  public var customMirror: Mirror { Mirror(self, children: ["wrappedValue": wrappedValue], displayStyle: .struct) }
 }
 
 /// A text whose concurrent edits merge by characters. Only overlapping replacements conflict.
@@ -76,13 +90,29 @@ extension MergeRuleWrapper {
     var container = encoder.singleValueContainer()
     try container.encode(wrappedValue)
   }
+}
 
-  fileprivate func encoded(with rule: MergeRule, by encoder: PartEncoder) throws -> EncodedPart {
+/// One of the library's ``MergeRuleWrapper``s.
+protocol RuleDeclaring: MergeRuleWrapper, PartEncodable {
+  var rule: MergeRule { get }
+  /// See ``EncodedPart/hasOwnStart``.
+  var hasOwnStart: Bool { get }
+}
+
+extension RuleDeclaring {
+  var hasOwnStart: Bool { false }
+
+  func encodedValue(by encoder: PartEncoder) throws -> EncodedPart {
+    try PartEncoder(isStrict: false, place: encoder.place).encode(wrappedValue)
+  }
+
+  func encoded(by encoder: PartEncoder) throws -> EncodedPart {
     var part = try encoder.encode(wrappedValue)
     guard !encoder.isStrict || !part.hasDeclaredRules else {
       throw encoder.refusal("The merge rules inside it cannot apply, because it is \(Self.self).")
     }
     part.declare(rule)
+    part.hasOwnStart = hasOwnStart
     return part
   }
 }
@@ -95,18 +125,40 @@ extension KeyedDecodingContainer {
   }
 }
 
-extension Summed: PartEncodable {
-  func encoded(by encoder: PartEncoder) throws -> EncodedPart { try encoded(with: .sum, by: encoder) }
+extension Summed: RuleDeclaring {
+  var rule: MergeRule { .sum }
+
+  var hasOwnStart: Bool {
+    !(start is any Collection) && start != wrappedValue && (try? StateValue(encoding: start))?.isNonzeroAmount == true
+  }
 }
 
-extension SharedText: PartEncodable {
-  func encoded(by encoder: PartEncoder) throws -> EncodedPart { try encoded(with: .text, by: encoder) }
+extension Summed: PartDecodable {
+  /// Swift treats two Unicode spellings of a key as one, so their sums are read as one total.
+  static func decoded(by decoder: PartDecoder) throws -> Self {
+    var decoder = decoder
+    decoder.json = decoder.json.addingEquivalentFields
+    return Self(wrappedValue: try decoder.decode(Value.self))
+  }
 }
 
-extension Latest: PartEncodable {
-  func encoded(by encoder: PartEncoder) throws -> EncodedPart { try encoded(with: .last, by: encoder) }
-}
+extension SharedText: RuleDeclaring { var rule: MergeRule { .text } }
+extension Latest: RuleDeclaring { var rule: MergeRule { .last } }
+extension Indivisible: RuleDeclaring { var rule: MergeRule { .whole } }
 
-extension Indivisible: PartEncodable {
-  func encoded(by encoder: PartEncoder) throws -> EncodedPart { try encoded(with: .whole, by: encoder) }
+extension StateValue {
+  /// Foundation stores a duration as two integers.
+  fileprivate var isNonzeroAmount: Bool { (arrayValue ?? [self]).contains { $0.amount ?? 0 != 0 } }
+
+  /// The object with one field for each group of numbers whose names are canonically equivalent.
+  fileprivate var addingEquivalentFields: StateValue {
+    guard let fields = objectValue?.fields, fields.contains(where: { !$0.name.string.utf8.allSatisfy { $0 < 0x80 } })
+    else { return self }
+    var totals: [String: StateObject.Field] = [:]
+    for field in fields {
+      let total = totals[field.name.string].flatMap { field.value.adding($0.value, minus: 0) }
+      totals[field.name.string] = StateObject.Field(field.name, total ?? field.value)
+    }
+    return .object(StateObject(ascending: totals.values.sorted { $0.name < $1.name }))
+  }
 }

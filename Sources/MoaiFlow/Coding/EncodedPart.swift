@@ -53,6 +53,10 @@ struct EncodedPart: Sendable {
   private(set) var declaredRule: MergeRule?
   /// Whether this part, or one inside it, has a declared rule.
   private(set) var hasDeclaredRules = false
+  /// Whether the part was encoded by a wrapper, or has a wrapper's rule.
+  private(set) var isWrapped = false
+  /// Whether a sum was created with a number other than 0, and has changed since.
+  var hasOwnStart = false
 
   init(_ json: StateValue, foundation: StateValue? = nil, nature: Nature = .plain) {
     self.json = json
@@ -86,10 +90,14 @@ struct EncodedPart: Sendable {
   }
 
   /// Gives the part a rule. A dictionary passes `sum` on to its values.
-  mutating func declare(_ rule: MergeRule) {
-    hasDeclaredRules = true
+  ///
+  /// - Parameter isInferred: whether a handwritten encoding has hidden the wrapper. Such a type has always opened, so
+  ///   the rule does not count for the checks that can refuse a type.
+  mutating func declare(_ rule: MergeRule, isInferred: Bool = false) {
+    isWrapped = true
+    if !isInferred { hasDeclaredRules = true }
     if rule == .sum, case .dictionary(var entries, let hasCodingKeys) = content {
-      for index in entries.indices { entries[index].value.declare(rule) }
+      for index in entries.indices { entries[index].value.declare(rule, isInferred: isInferred) }
       content = .dictionary(entries, hasCodingKeys: hasCodingKeys)
       return
     }

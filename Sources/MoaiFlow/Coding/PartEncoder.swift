@@ -61,6 +61,7 @@ struct PartEncoder {
     guard part.json.isContainer else { return part }
     if let id = (value as? any Identifiable)?.encodableID, type(of: id) != Value.self { part.id = try? encode(id).json }
     let mirror = Mirror(reflecting: value)
+    HandwrittenEncodings.restoreRules(of: mirror, in: &part, by: self)
     if mirror.displayStyle == .enum {
       part.nature = .enumeration(label: mirror.children.first?.label)
     } else if draft.isUnkeyed,

@@ -37,15 +37,29 @@ struct TypedEdit {
     self.form = form
     self.isStrict = isStrict
     let origin = old.map { Origin(old: $0, stored: stored) }
+    declareIdentity(of: new, over: origin)
     value = write(new, over: origin)
     // A record may have moved to a place that was written before its removal was known.
     if !removed.isEmpty { value = write(new, over: origin) }
   }
 
-  private mutating func write(_ new: EncodedPart, over origin: Origin?, at segment: UTF8String) -> StateValue {
+  private mutating func write(_ new: EncodedPart, over origin: Origin?, at segment: UTF8String, isItem: Bool = false)
+    -> StateValue
+  {
     path.append(segment)
     defer { path.removeLast() }
+    // The list's own rule identifies an item.
+    if !isItem { declareIdentity(of: new, over: origin) }
     return write(new, over: origin ?? (new.fields == nil || removed.isEmpty ? nil : removed[Identity(new)]))
+  }
+
+  /// Makes an edit of an `Identifiable` record conflict with a replacement of that record.
+  private mutating func declareIdentity(of new: EncodedPart, over origin: Origin?) {
+    guard isStrict, let id = new.id, new.declaredRule == nil, new.nature == .plain, origin?.stored != nil,
+      origin?.old.json != new.json, case let place = DocumentPath(segments: path), rules[place] == nil,
+      let field = [new].identifyingField, new.json.objectValue?[field] == id
+    else { return }
+    rules[place] = .standard(.key(field.string))
   }
 
   private mutating func write(_ new: EncodedPart, over origin: Origin?) -> StateValue {
@@ -63,7 +77,7 @@ struct TypedEdit {
       }
     var rule = new.rule(storedAs: value, since: old, isStrict: isStrict)
     // The swarm does not know a default, so it would count one once for each concurrent edit.
-    if stored == nil, origin?.old.json.isBlank == false, new.declaredRule != .last { rule = .whole }
+    if stored == nil, origin?.old.json.isBlank == false || new.hasOwnStart, new.declaredRule != .last { rule = .whole }
     if let rule {
       let place = DocumentPath(segments: path)
       rules[place] = rules[place].map(rule.combined) ?? rule
@@ -102,7 +116,7 @@ struct TypedEdit {
     let edited = ItemPairing(edited: new, from: old)
     for gone in edited.freeCandidates.compactMap(origin) { noteRemoval(gone) }
     return zip(new, edited.sources).map { item, index in
-      (write(item, over: index.flatMap(origin), at: "*"), index.flatMap { sources[$0] })
+      (write(item, over: index.flatMap(origin), at: "*", isItem: true), index.flatMap { sources[$0] })
     }
   }
 
@@ -140,7 +154,22 @@ struct TypedEdit {
         fields[key?.text ?? entry.name] = value
       }
     }
+    keepEquivalentFields(of: stored?.objectValue, beside: new, old: before, in: &fields)
     return isFlat ? .array(flat.sorted { $0.place < $1.place }.flatMap(\.pair)) : StateValue(fields: fields)
+  }
+
+  /// Keeps the stored fields that Swift could not show, because another field's name is canonically equivalent.
+  private func keepEquivalentFields(
+    of stored: StateObject?, beside new: [EncodedPart.Entry], old: [StateValue: EncodedPart],
+    in fields: inout [UTF8String: StateValue]
+  ) {
+    guard let stored, stored.count > old.count else { return }
+    // A changed sum already includes them.
+    let kept = new.filter { $0.value.declaredRule != .sum || old[$0.key.json]?.json == $0.value.json }
+    let names = Set(kept.map(\.name.string))
+    for field in stored.fields where fields[field.name] == nil && names.contains(field.name.string) {
+      fields[field.name] = field.value
+    }
   }
 
   private mutating func noteRemoval(_ origin: Origin) {

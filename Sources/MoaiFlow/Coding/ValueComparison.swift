@@ -16,7 +16,7 @@ enum ValueComparison {
     if let collection = written as? any ComparedByItem {
       return collection.firstDifference(from: read, unedited: unedited)
     }
-    if written is any PartDecodable { return [] }
+    if written is any PartDecodable, !(written is any RuleDeclaring) { return [] }
     let own = Mirror(reflecting: written)
     let other = Mirror(reflecting: read)
     if own.displayStyle == .class {
