@@ -2500,6 +2500,7 @@ class _ModelField:
     # Whether its type names a Decimal, a timedelta or the like, outside nested classes.
     declares_quantity: bool = False
     annotation: Any = field(default=None, compare=False)
+    is_required: bool = False
 
     def has_default(self, instance: object) -> bool:
         """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
@@ -2533,7 +2534,8 @@ def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
     return tuple(
         _ModelField(
             each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]),
-            declares_quantity=_names_quantity(hints.get(each.name)), annotation=hints.get(each.name))
+            declares_quantity=_names_quantity(hints.get(each.name)), annotation=hints.get(each.name),
+            is_required=each.init and each.default is each.default_factory is dataclasses.MISSING)
         for each in dataclasses.fields(model))
 
 
@@ -2548,7 +2550,7 @@ def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
         name, dumped_name, stored_names, info.default, info.default_factory,
         _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths),
         (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,), _names_quantity(info.annotation),
-        info.annotation)
+        info.annotation, info.is_required())
 
 
 def _names_quantity(annotation: object) -> bool:
@@ -3986,9 +3988,13 @@ def _has_model(value: object) -> bool:
     return value is not None and _model_fields(kind) is not None
 
 
-def _keep_unknown_fields(source: object, encoded: JSON, earlier: JSON) -> None:
-    """Changes `encoded`, which is the JSON of `source`. The plain dicts in `source` gain nothing."""
-    keeper = _FieldKeeper()
+def _keep_unknown_fields(source: object, encoded: JSON, earlier: JSON, *, is_merge: bool = False) -> None:
+    """Changes `encoded`, which is the JSON of `source`. The plain dicts in `source` gain nothing.
+
+    A model gains nothing from a value of another type, unless it is the whole document of a merge. Programs with
+    unrelated models can share a document in that way.
+    """
+    keeper = _FieldKeeper(encoded if is_merge else None)
     keeper.keep(source, encoded, earlier, None)
     keeper.keep_in_moved_items()
 
@@ -4002,7 +4008,8 @@ class _Item:
 
 
 class _FieldKeeper:
-    def __init__(self) -> None:
+    def __init__(self, merged_document: JSON) -> None:
+        self._merged_document = merged_document
         # The items that have come to a list and those that have left one, by the name and value of their key.
         self._added: dict[Hashable, list[_Item]] = collections.defaultdict(list)
         self._removed: dict[Hashable, list[JSON]] = collections.defaultdict(list)
@@ -4019,8 +4026,8 @@ class _FieldKeeper:
                 self._keep_in_list(items, earlier if isinstance(earlier, list) else [], field)
             return
         earlier = earlier if isinstance(earlier, dict) else {}
-        if (fields := _model_fields(kind)) is not None:
-            self._keep_in_model(source, encoded, earlier, fields, field)
+        if _model_fields(kind) is not None:
+            self._keep_in_model(source, encoded, earlier, field)
         elif isinstance(source, Mapping) and len(source) == len(encoded):
             for (name, item), part in zip(encoded.items(), source.values(), strict=True):
                 self.keep(part, item, earlier.get(name if isinstance(name, str) else str(name)), field)
@@ -4033,16 +4040,15 @@ class _FieldKeeper:
                 self.keep(items[0].source, items[0].encoded, earlier[0], items[0].field)
 
     def _keep_in_model(
-        self, source: object, encoded: dict[str, JSON], earlier: dict[str, JSON], fields: tuple[_ModelField, ...],
-        holder: _ModelField | None,
+        self, source: object, encoded: dict[str, JSON], earlier: dict[str, JSON], holder: _ModelField | None
     ) -> None:
         model: Any = type(source)
         if holder is not None and _is_other_member(model, encoded, earlier, holder):
             return
-        for each in fields:
-            name = each.dumped_name if each.dumped_name in encoded else each.attribute
-            stored = next((earlier[other] for other in (name, *each.stored_names) if other in earlier), None)
-            self.keep(getattr(source, each.attribute, None), encoded.get(name), stored, each)
+        if encoded is not self._merged_document and _has_other_type(model, encoded, earlier):
+            earlier = {}
+        for each, new, old in _field_values(model, encoded, earlier):
+            self.keep(getattr(source, each.attribute, None), new, old, each)
         known = _known_names(model)
         # A serializer that renames fields hides which stored names the model knows.
         if _ignores_other_fields(model) and known.issuperset(encoded):
@@ -4082,6 +4088,42 @@ def _ignores_other_fields(model: Any) -> bool:
     config = getattr(model, "model_config", None) or getattr(model, "__pydantic_config__", {})
     has_alias_path = any(each.has_alias_path for each in _model_fields(model) or ())
     return config.get("extra") in (None, "ignore") and not has_alias_path
+
+
+def _field_values(
+    model: Any, encoded: dict[str, JSON], earlier: dict[str, JSON]
+) -> Iterator[tuple[_ModelField, JSON, JSON]]:
+    """Yields each field with its new and its earlier value, either of which can be absent."""
+    for each in _model_fields(model) or ():
+        name = each.dumped_name if each.dumped_name in encoded else each.attribute
+        old = next((earlier[other] for other in (name, *each.stored_names) if other in earlier), _ABSENT)
+        yield each, encoded.get(name, _ABSENT), old
+
+
+def _has_other_type(model: Any, encoded: dict[str, JSON], earlier: dict[str, JSON]) -> bool:
+    """Whether the model cannot read the earlier value, and has none of its content.
+
+    An earlier version of the model can also lack a field or have another tag, but it passes on some content.
+    """
+    values = [(each, new, old) for each, new, old in _field_values(model, encoded, earlier) if new is not _ABSENT]
+    is_unreadable = any(
+        each.is_required if old is _ABSENT else _is_tag(each.annotation) and old != new for each, new, old in values)
+    return is_unreadable and not _converts_input(model) and not any(_share_content(new, old) for _, new, old in values)
+
+
+def _converts_input(model: Any) -> bool:
+    """Whether a validator sees the stored value first, and may fill the fields from others."""
+    validators = getattr(getattr(model, "__pydantic_decorators__", None), "model_validators", {})
+    return any(each.info.mode != "after" for each in validators.values())
+
+
+def _share_content(new: JSON, old: JSON) -> bool:
+    """Whether both have the same scalar in one place. Null and an empty string are no content."""
+    if isinstance(new, dict) and isinstance(old, dict):
+        return any(_share_content(item, old.get(name)) for name, item in new.items())
+    if isinstance(new, list) and isinstance(old, list):
+        return any(map(_share_content, new, old))
+    return new not in (None, "") and bool(new == old)
 
 
 def _is_other_member(model: Any, encoded: dict[str, JSON], earlier: dict[str, JSON], holder: _ModelField) -> bool:
@@ -4172,7 +4214,7 @@ class _TypedWrite(dict[str, JSON]):
         """Without a base value, only the edits that have an `old` value keep them."""
         if self.source is not None:
             for source, encoded, earlier in _written_parts(self.source, self, base_value):
-                _keep_unknown_fields(source, encoded, earlier)
+                _keep_unknown_fields(source, encoded, earlier, is_merge="edits" not in self.source)
         if base_value is not None:
             self.source = None
 
@@ -12906,7 +12948,7 @@ class Transaction:
         return (self._open(key, segments)).edit(segments, model, initial)
 
     def set(self, key: str, value: JSON, *, path: str = "") -> None:
-        """Replaces the value or its part at `path`. A model keeps the stored fields that it does not know."""
+        """Replaces the value or its part at `path`. A model keeps the unknown fields of a value of its type."""
         plain = _plain_copy(value)
         segments = _parse_path(path)
         draft = self._open(key, segments)

@@ -5,7 +5,7 @@ import pickle
 from typing import Annotated, Literal
 
 from moaiflow import DocumentWrite, Edit, MergeRule
-from pydantic import BaseModel, ConfigDict, Field
+from pydantic import BaseModel, ConfigDict, Field, model_validator
 from real_hub import SharedHubTests
 
 STORED = {"status": "ok", "region": "north"}
@@ -49,6 +49,19 @@ class Dog(BaseModel):
 
 class Home(BaseModel):
     pet: Cat | Dog
+
+
+@dataclasses.dataclass
+class Invoice:
+    kind: str
+    due: str
+    note: str | None = None
+
+
+class Transfer(BaseModel):
+    kind: str
+    iban: str
+    site: Site | None = None
 
 
 class TypedWriteTests(SharedHubTests):
@@ -127,6 +140,54 @@ class TypedWriteTests(SharedHubTests):
         stored = {"pet": {"kind": "cat", "lives": 9, "name": "Tom"}}
         self.assertEqual(self.rewritten(stored, Home(pet=Dog())), {"pet": {"kind": "dog"}})
         self.assertEqual(self.rewritten(stored, Home(pet=Cat(lives=8)))["pet"], stored["pet"] | {"lives": 8})
+
+    def replaced(self, stored: object, value: object) -> object:
+        """Replaces a part in each way that takes a model, and returns their common result."""
+        state = self.alice.state
+        writes = [
+            lambda: state.edit("k", Edit.set("/part", value), base=state.read("k")),
+            lambda: state.edit("k", Edit.set("/part", value, old=stored)),
+            lambda: state.edit("k", Edit.set("", {"part": value}), base=state.read("k").base),
+            lambda: state.merge("k", {"part": value}, base=state.read("k")),
+            lambda: state.transact(lambda tx: tx.set("k", value, path="/part"))]
+        results = []
+        for write in writes:
+            self.bob.state.delete("k")
+            self.bob.state.merge("k", {"part": stored})
+            write()
+            results.append(self.swarm.state.value("k")["part"])
+        self.assertEqual(results, results[:1] * len(writes))
+        return results[0]
+
+    def test_a_model_takes_over_no_fields_from_a_value_of_another_type(self) -> None:
+        card = {"kind": "card", "number": "4111", "note": None, "site": STORED}
+        self.assertEqual(
+            self.replaced(card, Invoice("invoice", "May")), {"kind": "invoice", "due": "May", "note": None})
+        self.assertEqual(
+            self.replaced(card, Transfer(kind="transfer", iban="DE1", site=Site(status="new"))),
+            {"kind": "transfer", "iban": "DE1", "site": {"status": "new"}})
+        self.assertEqual(self.replaced(card, Dog()), {"kind": "dog"})
+
+    def test_a_later_version_of_a_model_keeps_the_unknown_fields(self) -> None:
+        class Versioned(Site):
+            version: Literal[2] = 2
+
+        class Renamed(BaseModel):
+            state: str
+
+            @model_validator(mode="before")
+            @classmethod
+            def rename(cls, fields: dict[str, str]) -> dict[str, str]:
+                return {"state": fields["status"]}
+
+        self.assertEqual(self.replaced({"kind": "invoice", "tax": 7}, Invoice("invoice", "May"))["tax"], 7)
+        self.assertEqual(self.replaced(STORED | {"version": 1}, Versioned(status="ok")), STORED | {"version": 2})
+        self.assertEqual(self.replaced(STORED, Renamed.model_validate(STORED)), STORED | {"state": "ok"})
+        transfer = Transfer(kind="transfer", iban="DE1", site=Site(status="ok"))
+        self.assertEqual(self.replaced({"site": STORED, "tax": 7}, transfer)["tax"], 7)
+
+    def test_unrelated_models_can_share_a_document_through_merge(self) -> None:
+        self.assertEqual(self.rewritten({"plan": "pro"}, Site(status="ok")), {"plan": "pro", "status": "ok"})
 
     def test_a_model_that_knows_a_field_can_remove_it(self) -> None:
         class OpenSite(Site):

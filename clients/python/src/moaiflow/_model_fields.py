@@ -30,6 +30,7 @@ class _ModelField:
     # Whether its type names a Decimal, a timedelta or the like, outside nested classes.
     declares_quantity: bool = False
     annotation: Any = field(default=None, compare=False)
+    is_required: bool = False
 
     def has_default(self, instance: object) -> bool:
         """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
@@ -63,7 +64,8 @@ def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
     return tuple(
         _ModelField(
             each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]),
-            declares_quantity=_names_quantity(hints.get(each.name)), annotation=hints.get(each.name))
+            declares_quantity=_names_quantity(hints.get(each.name)), annotation=hints.get(each.name),
+            is_required=each.init and each.default is each.default_factory is dataclasses.MISSING)
         for each in dataclasses.fields(model))
 
 
@@ -78,7 +80,7 @@ def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
         name, dumped_name, stored_names, info.default, info.default_factory,
         _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths),
         (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,), _names_quantity(info.annotation),
-        info.annotation)
+        info.annotation, info.is_required())
 
 
 def _names_quantity(annotation: object) -> bool:

@@ -42,7 +42,7 @@ class _TypedWrite(dict[str, JSON]):
         """Without a base value, only the edits that have an `old` value keep them."""
         if self.source is not None:
             for source, encoded, earlier in _written_parts(self.source, self, base_value):
-                _keep_unknown_fields(source, encoded, earlier)
+                _keep_unknown_fields(source, encoded, earlier, is_merge="edits" not in self.source)
         if base_value is not None:
             self.source = None
 

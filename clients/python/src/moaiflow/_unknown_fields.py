@@ -12,6 +12,7 @@ from collections.abc import Hashable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from ._frozen import _ABSENT
 from ._model_fields import _model_fields, _ModelField
 from ._model_sources import _pair_by_traits
 from ._models import JSON
@@ -28,9 +29,13 @@ def _has_model(value: object) -> bool:
     return value is not None and _model_fields(kind) is not None
 
 
-def _keep_unknown_fields(source: object, encoded: JSON, earlier: JSON) -> None:
-    """Changes `encoded`, which is the JSON of `source`. The plain dicts in `source` gain nothing."""
-    keeper = _FieldKeeper()
+def _keep_unknown_fields(source: object, encoded: JSON, earlier: JSON, *, is_merge: bool = False) -> None:
+    """Changes `encoded`, which is the JSON of `source`. The plain dicts in `source` gain nothing.
+
+    A model gains nothing from a value of another type, unless it is the whole document of a merge. Programs with
+    unrelated models can share a document in that way.
+    """
+    keeper = _FieldKeeper(encoded if is_merge else None)
     keeper.keep(source, encoded, earlier, None)
     keeper.keep_in_moved_items()
 
@@ -44,7 +49,8 @@ class _Item:
 
 
 class _FieldKeeper:
-    def __init__(self) -> None:
+    def __init__(self, merged_document: JSON) -> None:
+        self._merged_document = merged_document
         # The items that have come to a list and those that have left one, by the name and value of their key.
         self._added: dict[Hashable, list[_Item]] = collections.defaultdict(list)
         self._removed: dict[Hashable, list[JSON]] = collections.defaultdict(list)
@@ -61,8 +67,8 @@ class _FieldKeeper:
                 self._keep_in_list(items, earlier if isinstance(earlier, list) else [], field)
             return
         earlier = earlier if isinstance(earlier, dict) else {}
-        if (fields := _model_fields(kind)) is not None:
-            self._keep_in_model(source, encoded, earlier, fields, field)
+        if _model_fields(kind) is not None:
+            self._keep_in_model(source, encoded, earlier, field)
         elif isinstance(source, Mapping) and len(source) == len(encoded):
             for (name, item), part in zip(encoded.items(), source.values(), strict=True):
                 self.keep(part, item, earlier.get(name if isinstance(name, str) else str(name)), field)
@@ -75,16 +81,15 @@ class _FieldKeeper:
                 self.keep(items[0].source, items[0].encoded, earlier[0], items[0].field)
 
     def _keep_in_model(
-        self, source: object, encoded: dict[str, JSON], earlier: dict[str, JSON], fields: tuple[_ModelField, ...],
-        holder: _ModelField | None,
+        self, source: object, encoded: dict[str, JSON], earlier: dict[str, JSON], holder: _ModelField | None
     ) -> None:
         model: Any = type(source)
         if holder is not None and _is_other_member(model, encoded, earlier, holder):
             return
-        for each in fields:
-            name = each.dumped_name if each.dumped_name in encoded else each.attribute
-            stored = next((earlier[other] for other in (name, *each.stored_names) if other in earlier), None)
-            self.keep(getattr(source, each.attribute, None), encoded.get(name), stored, each)
+        if encoded is not self._merged_document and _has_other_type(model, encoded, earlier):
+            earlier = {}
+        for each, new, old in _field_values(model, encoded, earlier):
+            self.keep(getattr(source, each.attribute, None), new, old, each)
         known = _known_names(model)
         # A serializer that renames fields hides which stored names the model knows.
         if _ignores_other_fields(model) and known.issuperset(encoded):
@@ -124,6 +129,42 @@ def _ignores_other_fields(model: Any) -> bool:
     config = getattr(model, "model_config", None) or getattr(model, "__pydantic_config__", {})
     has_alias_path = any(each.has_alias_path for each in _model_fields(model) or ())
     return config.get("extra") in (None, "ignore") and not has_alias_path
+
+
+def _field_values(
+    model: Any, encoded: dict[str, JSON], earlier: dict[str, JSON]
+) -> Iterator[tuple[_ModelField, JSON, JSON]]:
+    """Yields each field with its new and its earlier value, either of which can be absent."""
+    for each in _model_fields(model) or ():
+        name = each.dumped_name if each.dumped_name in encoded else each.attribute
+        old = next((earlier[other] for other in (name, *each.stored_names) if other in earlier), _ABSENT)
+        yield each, encoded.get(name, _ABSENT), old
+
+
+def _has_other_type(model: Any, encoded: dict[str, JSON], earlier: dict[str, JSON]) -> bool:
+    """Whether the model cannot read the earlier value, and has none of its content.
+
+    An earlier version of the model can also lack a field or have another tag, but it passes on some content.
+    """
+    values = [(each, new, old) for each, new, old in _field_values(model, encoded, earlier) if new is not _ABSENT]
+    is_unreadable = any(
+        each.is_required if old is _ABSENT else _is_tag(each.annotation) and old != new for each, new, old in values)
+    return is_unreadable and not _converts_input(model) and not any(_share_content(new, old) for _, new, old in values)
+
+
+def _converts_input(model: Any) -> bool:
+    """Whether a validator sees the stored value first, and may fill the fields from others."""
+    validators = getattr(getattr(model, "__pydantic_decorators__", None), "model_validators", {})
+    return any(each.info.mode != "after" for each in validators.values())
+
+
+def _share_content(new: JSON, old: JSON) -> bool:
+    """Whether both have the same scalar in one place. Null and an empty string are no content."""
+    if isinstance(new, dict) and isinstance(old, dict):
+        return any(_share_content(item, old.get(name)) for name, item in new.items())
+    if isinstance(new, list) and isinstance(old, list):
+        return any(map(_share_content, new, old))
+    return new not in (None, "") and bool(new == old)
 
 
 def _is_other_member(model: Any, encoded: dict[str, JSON], earlier: dict[str, JSON], holder: _ModelField) -> bool:

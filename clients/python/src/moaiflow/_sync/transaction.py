@@ -105,7 +105,7 @@ class Transaction:
         return (self._open(key, segments)).edit(segments, model, initial)
 
     def set(self, key: str, value: JSON, *, path: str = "") -> None:
-        """Replaces the value or its part at `path`. A model keeps the stored fields that it does not know."""
+        """Replaces the value or its part at `path`. A model keeps the unknown fields of a value of its type."""
         plain = _plain_copy(value)
         segments = _parse_path(path)
         draft = self._open(key, segments)
