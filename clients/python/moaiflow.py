@@ -6433,6 +6433,14 @@ class _OpenDraft:
 
 
 @dataclass(eq=False, slots=True)
+class _ListPlace:
+    """Where some consecutive insertions into a list begin. Their previews share it, so they move together."""
+
+    path: str
+    index: int
+
+
+@dataclass(eq=False, slots=True)
 class _PendingEdit:
     """It is sent as its patch if it has one, and otherwise as its operations."""
 
@@ -6445,8 +6453,9 @@ class _PendingEdit:
     # Leads from the value that the previous patch edit left to the value that this draft began with.
     lead: list[_Step]
     paths: frozenset[_HeldPath] = frozenset()
-    # The patch as it applies after the confirmed value and the earlier previews.
-    preview: list[_Step] | None = None
+    _preview: list[_Step] | None = None
+    # If it is set, the preview's index counts from there.
+    _place: _ListPlace | None = None
     has_numeric_strings: bool = False
     # Names the text of an append, or the numeric strings if the edit also changes a text that looks like one.
     rules: dict[str, str] | None = None
@@ -6457,6 +6466,24 @@ class _PendingEdit:
     rejection: EditRejected | None = None
     # Set with the rejection.
     released_patch: _ReleasedPatch | None = None
+
+    @property
+    def preview(self) -> list[_Step] | None:
+        """The patch as it applies after the confirmed value and the earlier previews."""
+        if self._place is None or self._preview is None:
+            return self._preview
+        step = self._preview[0]
+        return [step | {"path": self._place.path, "index": self._place.index + step["index"]}]
+
+    @preview.setter
+    def preview(self, preview: list[_Step] | None) -> None:
+        self._preview = preview
+        self._place = None
+
+    def preview_at(self, place: _ListPlace, insertion: _Step) -> None:
+        """Sets a preview that moves with `place`."""
+        self._preview = [insertion | {"index": insertion["index"] - place.index}]
+        self._place = place
 
     def inherit_contest(self) -> None:
         """Takes the mark of the shared removal before it, if it continues that run."""
@@ -6584,8 +6611,7 @@ class _AppendBurst:
         self.end += _utf8_length(text)
         self.size = size
         self.appended_at = now
-        return _PendingEdit(
-            number, None, now, [], patch, [], self.held, patch, rules=self.target.rules, continues_run=True)
+        return _PendingEdit(number, None, now, [], patch, [], self.held, rules=self.target.rules, continues_run=True)
 
 
 # _copy_policy.py: The settings of a swarm that a copy must know: the size limit, and which strings are typed texts.
@@ -6645,12 +6671,86 @@ def _matches_pattern(segments: list[str], pattern: list[str]) -> bool:
 _MAX_MOVES = 500_000
 
 
-@dataclass
-class _Previews:
-    """The confirmed value with the previews of the pending edits, and the paths that the other edits hold."""
+class _Stretch:
+    """Consecutive previews that hold the same paths.
 
-    value: JSON = _ABSENT
-    held: _PathSet = field(default_factory=_PathSet)
+    If they only insert into a list, each directly after the previous, they have a place, and move as one step.
+    """
+
+    __slots__ = ("_end", "_place", "edits", "paths", "step_count")
+
+    def __init__(self, paths: frozenset[_HeldPath], first: list[_Step]) -> None:
+        self.edits: collections.deque[_PendingEdit] = collections.deque()
+        self.paths = paths
+        self._place = _ListPlace(first[0]["path"], first[0]["index"]) if _is_insertion(first) else None
+        # The index after the last inserted item, counted from the place.
+        self._end = 0
+        # The steps that a foreign step has to pass.
+        self.step_count = 0 if self._place is None else 1
+
+    def add(self, edit: _PendingEdit, preview: list[_Step]) -> bool:
+        """Returns whether the edit belongs to the stretch."""
+        place = self._place
+        step = preview[0]
+        if edit.paths != self.paths or _is_insertion(preview) != (place is not None):
+            return False
+        if place is None:
+            edit.preview = preview
+            self.step_count += len(preview)
+        elif step["path"] == place.path and step["index"] == place.index + self._end:
+            edit.preview_at(place, step)
+            self._end += len(step["new"])
+        else:
+            return False
+        self.edits.append(edit)
+        return True
+
+    def remove_first(self) -> None:
+        edit = self.edits.popleft()
+        # The preview no longer moves with the place.
+        edit.preview = preview = edit.preview or []
+        if self._place is None:
+            self.step_count -= len(preview)
+
+    def move_past(self, foreign: _Step | None, policy: _CopyPolicy) -> tuple[_Step | None, list[_PendingEdit]]:
+        """Returns the step as it applies after the remaining previews, and the edits that a collision has removed."""
+        index = 0
+        try:
+            if self._place is not None and foreign is not None:
+                return self._move_place(self._place, foreign), []
+            for edit in self.edits:
+                if foreign is None:
+                    break
+                edit.preview, foreign = _move_past(edit.preview or (), foreign)
+                index += 1
+        except _Collision as collision:
+            text = collision.contested_text
+            self.edits[index].is_contested = text is not None and policy.is_typed(text)
+            lost = [self.edits.pop() for _ in range(index, len(self.edits))]
+            self.step_count = sum(len(edit.preview or ()) for edit in self.edits)
+            return foreign, lost
+        return foreign, []
+
+    def _move_place(self, place: _ListPlace, foreign: _Step) -> _Step | None:
+        (first,) = self.edits[0].preview or []
+        # A move needs only the number of the inserted items.
+        (moved,), rest = _move_past([first | {"new": range(first["index"], place.index + self._end)}], foreign)
+        place.path = moved["path"]
+        place.index += moved["index"] - first["index"]
+        return rest
+
+
+class _Previews:
+    """The confirmed value with the previews of the pending edits, and the paths that the other edits hold.
+
+    An update visits only the edits with previews, and only if it touches one of their paths.
+    """
+
+    def __init__(self) -> None:
+        self.value: JSON = _ABSENT
+        self.held = _PathSet()
+        self._stretches: collections.deque[_Stretch] = collections.deque()
+        self._previewed = _PathSet()
 
     def shown(self, previous: JSON) -> JSON:
         return _overlay(self.value, previous, self.held)
@@ -6658,80 +6758,119 @@ class _Previews:
     def add(self, edit: _PendingEdit, preview: list[_Step] | None, shown: JSON) -> None:
         """`preview` leads to `shown` from the value that was shown before."""
         if preview is not None and not self.held:
-            edit.preview = preview
+            self.append(edit, preview)
             self.value = shown
             return
         if preview is not None and not self.held.overlaps(edit.paths):
             with contextlib.suppress(_PatchMisfit):
                 self.value = _patched(self.value, preview)
-                edit.preview = preview
+                self.append(edit, preview)
                 return
         self.held.add(edit.paths)
 
     def restore(self, edits: list[_PendingEdit], foreign: list[_Step] | None, policy: _CopyPolicy) -> None:
         """Adds a chained group from a store. `foreign` leads from its start to `value`, if it can have previews."""
+        group = _Previews()
+        group.held = self.held
         for edit in edits:
             if foreign is None or edit.is_contested or self.held.overlaps(edit.paths):
                 self.held.add(edit.paths)
             else:
-                edit.preview = edit.patch
-        self.move(edits, foreign or [], policy)
-        self.rebuild(self.value, edits)
+                group.append(edit, edit.patch)
+        group.move(foreign or [], policy)
+        group.rebuild(self.value)
+        self.value = group.value
+        self._append_all(edits)
 
     def release(self, edit: _PendingEdit) -> None:
-        """Lets go of the paths of an edit that is decided or about to be marked."""
-        if edit.preview is None and not edit.follows_rejected:
+        """Takes the oldest pending edit once it is decided. The edit keeps its preview."""
+        if edit.preview is not None:
+            self._stretches[0].remove_first()
+            if not self._stretches[0].edits:
+                self._previewed.remove(self._stretches.popleft().paths)
+        elif not edit.follows_rejected:
             self.held.remove(edit.paths)
 
-    def move(self, pending: Sequence[_PendingEdit], foreign: list[_Step], policy: _CopyPolicy) -> list[_Step] | None:
-        """Moves the previews. Returns the foreign steps as they apply after them, or None if a preview was lost."""
-        edits = [edit for edit in pending if edit.preview is not None]
-        paths = _PathSet()
-        paths.add({path for edit in edits for path in edit.paths})
-        step_count = sum(len(edit.preview or ()) for edit in edits)
-        moves = 0
-        moved = []
-        for step in foreign:
-            if paths.overlaps([tuple(_path_segments(step["path"]))]):
-                moves += step_count
-                if moves > _MAX_MOVES:
-                    self.drop(edits)
-                    return None
-                if rest := self._move_step(edits, step, policy):
-                    moved.append(rest)
-            else:
-                moved.append(step)
-        return moved if all(edit.preview is not None for edit in edits) else None
-
-    def _move_step(self, edits: list[_PendingEdit], foreign: _Step | None, policy: _CopyPolicy) -> _Step | None:
-        lost = _PathSet()
+    def withdraw(self, edits: Sequence[_PendingEdit]) -> None:
+        """Takes the previews and the paths from edits that have just been marked."""
         for edit in edits:
             if edit.preview is None:
-                continue
-            if not lost.overlaps(edit.paths):
-                try:
-                    if foreign is not None:
-                        edit.preview, foreign = _move_past(edit.preview, foreign)
-                    continue
-                except _Collision as collision:
-                    text = collision.contested_text
-                    edit.is_contested = text is not None and policy.is_typed(text)
-            lost.add(edit.paths)
-            self.drop([edit])
-        return foreign
+                self.held.remove(edit.paths)
+            edit.preview = None
+        self._append_all(self._take_all())
 
-    def drop(self, edits: Sequence[_PendingEdit]) -> None:
-        for edit in edits:
-            if edit.preview is not None:
-                edit.preview = None
-                self.held.add(edit.paths)
+    def move(self, foreign: list[_Step], policy: _CopyPolicy) -> list[_Step] | None:
+        """Moves the previews. Returns the foreign steps as they apply after them, or None if a preview was lost."""
+        moves = 0
+        moved = []
+        has_lost = False
+        for step in foreign:
+            rest: _Step | None = step
+            if self._previewed.overlaps([tuple(_path_segments(step["path"]))]):
+                moves += sum(stretch.step_count for stretch in self._stretches)
+                if moves > _MAX_MOVES:
+                    self.drop_all()
+                    return None
+                rest, lost = self._move_step(step, policy)
+                has_lost = has_lost or bool(lost)
+            if rest is not None:
+                moved.append(rest)
+        return None if has_lost else moved
 
-    def rebuild(self, confirmed: JSON, pending: Sequence[_PendingEdit]) -> None:
+    def _move_step(self, foreign: _Step | None, policy: _CopyPolicy) -> tuple[_Step | None, _PathSet]:
+        """Also returns the paths of the edits that have lost their previews."""
+        lost_paths = _PathSet()
+        for stretch in self._stretches:
+            if lost_paths.overlaps(stretch.paths):
+                lost = list(stretch.edits)
+                stretch.edits.clear()
+            else:
+                foreign, lost = stretch.move_past(foreign, policy)
+            if lost:
+                lost_paths.add(stretch.paths)
+                self._drop(lost)
+            if not stretch.edits:
+                self._previewed.remove(stretch.paths)
+        if lost_paths:
+            self._stretches = collections.deque(stretch for stretch in self._stretches if stretch.edits)
+        return foreign, lost_paths
+
+    def drop_all(self) -> None:
+        self._drop(self._take_all())
+
+    def rebuild(self, confirmed: JSON) -> None:
         try:
-            self.value = _with_previews(confirmed, pending)
+            self.value = _with_previews(confirmed, [edit for stretch in self._stretches for edit in stretch.edits])
         except _PatchMisfit:
-            self.drop(pending)
+            self.drop_all()
             self.value = confirmed
+
+    def append(self, edit: _PendingEdit, preview: list[_Step]) -> None:
+        """Gives the newest edit its preview. The caller updates `value`."""
+        if not (self._stretches and self._stretches[-1].add(edit, preview)):
+            self._stretches.append(_Stretch(edit.paths, preview))
+            self._stretches[-1].add(edit, preview)
+            self._previewed.add(edit.paths)
+
+    def _append_all(self, edits: Iterable[_PendingEdit]) -> None:
+        for edit in edits:
+            if (preview := edit.preview) is not None:
+                self.append(edit, preview)
+
+    def _take_all(self) -> list[_PendingEdit]:
+        edits = [edit for stretch in self._stretches for edit in stretch.edits]
+        self._stretches.clear()
+        self._previewed = _PathSet()
+        return edits
+
+    def _drop(self, edits: Iterable[_PendingEdit]) -> None:
+        for edit in edits:
+            edit.preview = None
+            self.held.add(edit.paths)
+
+
+def _is_insertion(patch: list[_Step]) -> bool:
+    return len(patch) == 1 and "index" in patch[0] and not patch[0]["old"]
 
 
 def _with_previews(value: JSON, edits: Sequence[_PendingEdit]) -> JSON:
@@ -7146,8 +7285,10 @@ class _EditLog:
         if size > self.policy.value_bytes:
             return None
         self._check_room()
-        self._enqueue(burst.add(self.newest + 1, text, size, now))
-        return self.pending[-1]
+        edit = burst.add(self.newest + 1, text, size, now)
+        self._previews.append(edit, edit.patch)
+        self._enqueue(edit)
+        return edit
 
     def _end_burst(self) -> None:
         burst = self._burst
@@ -7181,7 +7322,9 @@ class _EditLog:
             # The hub replaces a short string as a whole if only the copy's own edits have made it a typed text.
             if patch and any("at" not in step and self.policy.is_typed(step["path"]) for step in patch):
                 patch = None
-            foreign = patch if patch is not None and not edits else self._foreign_steps(edits, confirmed)
+            foreign = patch
+            if patch is None or edits:
+                foreign, confirmed = self._foreign_steps(edits, confirmed)
             moved = self._move_previews(confirmed, foreign, has_undone=has_marked)
             self._shown = self._previews.shown(shown)
             if moved != [] or held:
@@ -7221,37 +7364,43 @@ class _EditLog:
         undone = _PathSet({path for edit in undone_edits if not edit.follows_rejected for path in edit.paths})
         if not undone:
             return False
+        marked = []
         for edit in self.pending:
             if edit.patch and not edit.follows_rejected and undone.overlaps(edit.paths):
-                self._previews.release(edit)
                 edit.follows_rejected = True
-                edit.preview = None
+                marked.append(edit)
                 undone.add(edit.paths)
+        self._previews.withdraw(marked)
         for draft in self._drafts:
             draft.undone.update(undone)
         return True
 
-    def _foreign_steps(self, decided: list[_PendingEdit], confirmed: JSON) -> list[_Step] | None:
-        """The part of an update that the accepted edits' previews do not explain, or None if they do not fit."""
+    def _foreign_steps(self, decided: list[_PendingEdit], confirmed: JSON) -> tuple[list[_Step] | None, JSON]:
+        """Returns the part of an update that the accepted edits' previews do not explain, or None if they do not fit.
+
+        Also returns the confirmed value, which shares the previews' items if it can. Later diffs then skip them.
+        """
         accepted = [edit for edit in decided if edit.rejection is None]
         if not self.pending and len(accepted) == len(decided):
-            return self.diff(self._previews.value, confirmed)
+            return self.diff(self._previews.value, confirmed), confirmed
         try:
-            return self.diff(_with_previews(self.confirmed, accepted), confirmed)
+            expected = _with_previews(self.confirmed, accepted)
         except _PatchMisfit:
-            return None
+            return None, confirmed
+        foreign = self.diff(expected, confirmed)
+        return foreign, confirmed if foreign else expected
 
     def _move_previews(self, confirmed: JSON, foreign: list[_Step] | None, *, has_undone: bool) -> list[_Step] | None:
         """Returns the steps by which the previewed value has changed, or None if it had to be rebuilt."""
         previews = self._previews
         if foreign is None:
-            previews.drop(self.pending)
-        moved = foreign and previews.move(self.pending, foreign, self.policy)
+            previews.drop_all()
+        moved = foreign and previews.move(foreign, self.policy)
         if moved is not None and not has_undone:
             with contextlib.suppress(_PatchMisfit):
                 previews.value = _patched(previews.value, moved) if self.pending else confirmed
                 return moved
-        previews.rebuild(confirmed, self.pending)
+        previews.rebuild(confirmed)
         return None
 
 

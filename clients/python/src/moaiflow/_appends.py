@@ -83,5 +83,4 @@ class _AppendBurst:
         self.end += _utf8_length(text)
         self.size = size
         self.appended_at = now
-        return _PendingEdit(
-            number, None, now, [], patch, [], self.held, patch, rules=self.target.rules, continues_run=True)
+        return _PendingEdit(number, None, now, [], patch, [], self.held, rules=self.target.rules, continues_run=True)

@@ -243,8 +243,10 @@ class _EditLog:
         if size > self.policy.value_bytes:
             return None
         self._check_room()
-        self._enqueue(burst.add(self.newest + 1, text, size, now))
-        return self.pending[-1]
+        edit = burst.add(self.newest + 1, text, size, now)
+        self._previews.append(edit, edit.patch)
+        self._enqueue(edit)
+        return edit
 
     def _end_burst(self) -> None:
         burst = self._burst
@@ -278,7 +280,9 @@ class _EditLog:
             # The hub replaces a short string as a whole if only the copy's own edits have made it a typed text.
             if patch and any("at" not in step and self.policy.is_typed(step["path"]) for step in patch):
                 patch = None
-            foreign = patch if patch is not None and not edits else self._foreign_steps(edits, confirmed)
+            foreign = patch
+            if patch is None or edits:
+                foreign, confirmed = self._foreign_steps(edits, confirmed)
             moved = self._move_previews(confirmed, foreign, has_undone=has_marked)
             self._shown = self._previews.shown(shown)
             if moved != [] or held:
@@ -318,37 +322,43 @@ class _EditLog:
         undone = _PathSet({path for edit in undone_edits if not edit.follows_rejected for path in edit.paths})
         if not undone:
             return False
+        marked = []
         for edit in self.pending:
             if edit.patch and not edit.follows_rejected and undone.overlaps(edit.paths):
-                self._previews.release(edit)
                 edit.follows_rejected = True
-                edit.preview = None
+                marked.append(edit)
                 undone.add(edit.paths)
+        self._previews.withdraw(marked)
         for draft in self._drafts:
             draft.undone.update(undone)
         return True
 
-    def _foreign_steps(self, decided: list[_PendingEdit], confirmed: JSON) -> list[_Step] | None:
-        """The part of an update that the accepted edits' previews do not explain, or None if they do not fit."""
+    def _foreign_steps(self, decided: list[_PendingEdit], confirmed: JSON) -> tuple[list[_Step] | None, JSON]:
+        """Returns the part of an update that the accepted edits' previews do not explain, or None if they do not fit.
+
+        Also returns the confirmed value, which shares the previews' items if it can. Later diffs then skip them.
+        """
         accepted = [edit for edit in decided if edit.rejection is None]
         if not self.pending and len(accepted) == len(decided):
-            return self.diff(self._previews.value, confirmed)
+            return self.diff(self._previews.value, confirmed), confirmed
         try:
-            return self.diff(_with_previews(self.confirmed, accepted), confirmed)
+            expected = _with_previews(self.confirmed, accepted)
         except _PatchMisfit:
-            return None
+            return None, confirmed
+        foreign = self.diff(expected, confirmed)
+        return foreign, confirmed if foreign else expected
 
     def _move_previews(self, confirmed: JSON, foreign: list[_Step] | None, *, has_undone: bool) -> list[_Step] | None:
         """Returns the steps by which the previewed value has changed, or None if it had to be rebuilt."""
         previews = self._previews
         if foreign is None:
-            previews.drop(self.pending)
-        moved = foreign and previews.move(self.pending, foreign, self.policy)
+            previews.drop_all()
+        moved = foreign and previews.move(foreign, self.policy)
         if moved is not None and not has_undone:
             with contextlib.suppress(_PatchMisfit):
                 previews.value = _patched(previews.value, moved) if self.pending else confirmed
                 return moved
-        previews.rebuild(confirmed, self.pending)
+        previews.rebuild(confirmed)
         return None
 
 

@@ -48,6 +48,14 @@ class _OpenDraft:
 
 
 @dataclass(eq=False, slots=True)
+class _ListPlace:
+    """Where some consecutive insertions into a list begin. Their previews share it, so they move together."""
+
+    path: str
+    index: int
+
+
+@dataclass(eq=False, slots=True)
 class _PendingEdit:
     """It is sent as its patch if it has one, and otherwise as its operations."""
 
@@ -60,8 +68,9 @@ class _PendingEdit:
     # Leads from the value that the previous patch edit left to the value that this draft began with.
     lead: list[_Step]
     paths: frozenset[_HeldPath] = frozenset()
-    # The patch as it applies after the confirmed value and the earlier previews.
-    preview: list[_Step] | None = None
+    _preview: list[_Step] | None = None
+    # If it is set, the preview's index counts from there.
+    _place: _ListPlace | None = None
     has_numeric_strings: bool = False
     # Names the text of an append, or the numeric strings if the edit also changes a text that looks like one.
     rules: dict[str, str] | None = None
@@ -72,6 +81,24 @@ class _PendingEdit:
     rejection: EditRejected | None = None
     # Set with the rejection.
     released_patch: _ReleasedPatch | None = None
+
+    @property
+    def preview(self) -> list[_Step] | None:
+        """The patch as it applies after the confirmed value and the earlier previews."""
+        if self._place is None or self._preview is None:
+            return self._preview
+        step = self._preview[0]
+        return [step | {"path": self._place.path, "index": self._place.index + step["index"]}]
+
+    @preview.setter
+    def preview(self, preview: list[_Step] | None) -> None:
+        self._preview = preview
+        self._place = None
+
+    def preview_at(self, place: _ListPlace, insertion: _Step) -> None:
+        """Sets a preview that moves with `place`."""
+        self._preview = [insertion | {"index": insertion["index"] - place.index}]
+        self._place = place
 
     def inherit_contest(self) -> None:
         """Takes the mark of the shared removal before it, if it continues that run."""
