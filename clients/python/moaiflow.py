@@ -28,6 +28,7 @@ The client ignores HTTP_PROXY and HTTPS_PROXY, because a hub is usually on the l
 
 from __future__ import annotations
 
+import array
 import base64
 import bisect
 import builtins
@@ -2580,7 +2581,9 @@ def _reject_change(*_arguments: object, **_options: object) -> NoReturn:
 
 
 class _FrozenList(list[JSON]):
-    __slots__ = ()
+    __slots__ = ("_ids",)
+    # The ids of the items, once `_shared_items` has needed them.
+    _ids: array.array[int]
 
     def __reduce__(self) -> tuple[Any, ...]:
         return list, (list(self),)
@@ -2617,6 +2620,52 @@ def _sort_fields(fields: dict[str, JSON]) -> None:
     items = sorted(fields.items())
     dict.clear(fields)
     dict.update(fields, items)
+
+
+# _shared_items.py: Finds the items that two long frozen lists share, without visiting them. A list keeps the ids of its
+# items in an array, which its changed copies inherit. Comparing two such arrays is about 100 times as fast as comparing
+# the items one by one.
+
+# Visiting fewer items is faster than keeping their ids.
+_FEW_ITEMS = 128
+
+
+def _copy_list(items: list[JSON]) -> _FrozenList:
+    """Change the copy only with `_splice_list`, and only until other code can see it."""
+    copy = _FrozenList(items)
+    if (ids := _item_ids(items)) is not None:
+        copy._ids = ids[:]
+    return copy
+
+
+def _splice_list(items: _FrozenList, start: int, end: int, new: list[JSON]) -> None:
+    list.__setitem__(items, slice(start, end), new)
+    if (ids := getattr(items, "_ids", None)) is not None:
+        ids[start:end] = array.array("Q", map(id, new))
+
+
+def _shared_ends(old: list[JSON], new: list[JSON]) -> tuple[int, int]:
+    """Lower bounds for the numbers of identical items at the start and at the end. The two ranges can overlap."""
+    old_ids = _item_ids(old)
+    new_ids = _item_ids(new)
+    if old_ids is None or new_ids is None:
+        return 0, 0
+    whole = old_ids.tobytes()
+    other = memoryview(new_ids)
+    counts = range(1, min(len(old), len(new)) + 1)
+    if whole.startswith(other[:len(counts)]):
+        return len(counts), 0
+    return (
+        bisect.bisect(counts, False, key=lambda count: not whole.startswith(other[:count])),
+        bisect.bisect(counts, False, key=lambda count: not whole.endswith(other[-count:])))
+
+
+def _item_ids(items: list[JSON]) -> array.array[int] | None:
+    if type(items) is not _FrozenList or len(items) <= _FEW_ITEMS:
+        return None
+    if not hasattr(items, "_ids"):
+        items._ids = array.array("Q", map(id, items))
+    return items._ids
 
 
 # _sequence_diff.py: Finds the ranges in which two lists of lines or tokens differ.
@@ -2991,8 +3040,10 @@ def _diff(old: JSON, new: JSON, is_typed: Callable[[str], bool] | None = None, p
         return steps
     elif isinstance(old, list) and isinstance(new, list):
         if len(old) == len(new):
+            start, end = _shared_ends(old, new)
+            indexes = _distinct_indexes(old[start:len(old) - end], new[start:len(new) - end])
             return [
-                step for index in _distinct_indexes(old, new)
+                step for index in (start + each for each in indexes)
                 for step in _diff(old[index], new[index], is_typed, f"{path}/{index}")]
         start, old_rest, new_rest = _without_equal_ends(old, new)
         return [{"path": path, "index": start, "old": old_rest, "new": new_rest}]
@@ -3003,14 +3054,19 @@ def _diff(old: JSON, new: JSON, is_typed: Callable[[str], bool] | None = None, p
 
 def _without_equal_ends(old: list[JSON], new: list[JSON]) -> tuple[int, list[JSON], list[JSON]]:
     """Returns the length of the equal start, and the two rests."""
-    start = _equal_length(old, new)
-    end = _equal_length(old[start:][::-1], new[start:][::-1])
+    start, end = _shared_ends(old, new)
+    start += _equal_length(old, new, range(start, min(len(old), len(new))))
+    most = min(len(old), len(new)) - start
+    end = min(end, most)
+    end += _equal_length(old, new, range(-1 - end, -1 - most, -1))
     return start, old[start:len(old) - end], new[start:len(new) - end]
 
 
-def _equal_length(first: list[JSON], second: list[JSON]) -> int:
-    different = (index for index in _distinct_indexes(first, second) if not _is_same(first[index], second[index]))
-    return next(different, min(len(first), len(second)))
+def _equal_length(first: list[JSON], second: list[JSON], indexes: range) -> int:
+    """The number of the indexes before the first at which the lists differ."""
+    distinct = _distinct_indexes(map(first.__getitem__, indexes), map(second.__getitem__, indexes))
+    different = (count for count in distinct if not _is_same(first[indexes[count]], second[indexes[count]]))
+    return next(different, len(indexes))
 
 
 def _escape_segment(name: str) -> str:
@@ -3153,14 +3209,14 @@ class _Patcher:
         if id(container) not in self._copies:
             if not isinstance(container, (dict, list)):
                 raise _PatchMisfit
-            container = _FrozenDict(container) if isinstance(container, dict) else _FrozenList(container)
+            container = _FrozenDict(container) if isinstance(container, dict) else _copy_list(container)
             self._copies[id(container)] = container
             self._store(parent, key, container)
         return container
 
     def _store(self, parent: JSON, key: Any, value: JSON) -> None:
-        if isinstance(parent, list):
-            list.__setitem__(parent, slice(key, key + 1), [] if value is _ABSENT else [value])
+        if isinstance(parent, _FrozenList):
+            _splice_list(parent, key, key + 1, [] if value is _ABSENT else [value])
         elif value is _ABSENT:
             dict.pop(parent, key, None)
         else:
@@ -3184,9 +3240,9 @@ def _list_index(segment: str, length: int) -> int:
 def _replace_items(items: JSON, step: _Step) -> None:
     start = step["index"]
     end = start + len(step["old"])
-    if not (isinstance(items, list) and 0 <= start <= len(items) and _is_same(items[start:end], step["old"])):
+    if not (isinstance(items, _FrozenList) and 0 <= start <= len(items) and _is_same(items[start:end], step["old"])):
         raise _PatchMisfit
-    list.__setitem__(items, slice(start, end), step["new"])
+    _splice_list(items, start, end, step["new"])
 
 
 # _quantities.py: Tells the strings that hold quantities, such as a Decimal, from texts that look alike, such as a
@@ -11219,7 +11275,8 @@ class _ThawedDict(dict[str, JSON]):
 
 
 class _ThawedList(list[JSON]):
-    __slots__ = ("_origin",)
+    # `_is_rearranged` is set by each method that can change the list in another way than by adding to its end.
+    __slots__ = ("_is_rearranged", "_origin")
 
     def __getitem__(self, index: Any) -> JSON:
         if isinstance(index, slice):
@@ -11227,7 +11284,8 @@ class _ThawedList(list[JSON]):
         item = list.__getitem__(self, index)
         if type(item) in _FROZEN_TYPES:
             item = _thaw(item)
-            self[index] = item
+            list.__setitem__(self, index, item)
+            self._is_rearranged = True
         return item
 
     def __iter__(self) -> Iterator[JSON]:
@@ -11265,7 +11323,20 @@ class _ThawedList(list[JSON]):
         return list(self)
 
     def pop(self, index: Any = -1, /) -> JSON:
+        self._is_rearranged = True
         return _thaw(list.pop(self, index))
+
+
+def _rearranging(method: Callable[..., Any]) -> Callable[..., Any]:
+    def call(items: _ThawedList, /, *arguments: Any, **options: Any) -> Any:
+        items._is_rearranged = True
+        return method(items, *arguments, **options)
+
+    return call
+
+
+for _name in ("__setitem__", "__delitem__", "clear", "insert", "remove", "reverse", "sort"):
+    setattr(_ThawedList, _name, _rearranging(getattr(list, _name)))
 
 
 class _ClosedDict(dict[str, JSON]):
@@ -11278,7 +11349,7 @@ class _ClosedDict(dict[str, JSON]):
 
 
 class _ClosedList(list[JSON]):
-    __slots__ = ("_origin",)
+    __slots__ = ("_is_rearranged", "_origin")
 
     def __reduce__(self) -> tuple[Any, ...]:
         return list, (list(self),)
@@ -11408,6 +11479,8 @@ class _Sealer:
         return fields if is_changed else origin
 
     def _seal_items(self, edited: list[JSON], origin: list[JSON] | None) -> JSON:
+        if origin is not None and (extended := self._seal_extended(edited, origin)):
+            return extended
         old = origin or []
         items = list.copy(edited)
         # The items of an equal end are sealed already, although an insertion or removal has moved them.
@@ -11417,6 +11490,19 @@ class _Sealer:
         if origin is not None and len(items) == len(old) and all(map(operator.is_, items, old)):
             return origin
         return _FrozenList(items)
+
+    def _seal_extended(self, edited: list[JSON], origin: list[JSON]) -> _FrozenList | None:
+        """Returns None unless the draft has only added items to the end. It visits only those."""
+        if len(edited) <= len(origin) or hasattr(edited, "_is_rearranged"):
+            return None
+        added = list.__getitem__(edited, slice(len(origin), None))
+        items = _copy_list(origin)
+        _splice_list(items, len(origin), len(origin), added)
+        # `heapq` bypasses the list's methods. Comparing identical items takes almost no time.
+        if items != edited:
+            return None
+        _splice_list(items, len(origin), len(items), [self._seal(item) for item in added])
+        return items
 
 
 # _model_types.py: Converts between JSON and the type of a typed copy, which is a pydantic model or a dataclass.

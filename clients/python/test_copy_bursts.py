@@ -1,5 +1,7 @@
 """The work of a copy grows with its edits, and not with their square. The tests count lines instead of seconds."""
 
+import heapq
+import json
 import operator
 import random
 import sys
@@ -10,8 +12,9 @@ import use_package  # noqa: F401
 
 # isort: split
 from moaiflow._drafts import Draft, _Sealer
+from moaiflow._frozen import _freeze
 from moaiflow._moves import _move_past
-from moaiflow._patches import _diff
+from moaiflow._patches import _diff, _patched
 from test_copy_previews import Session
 
 
@@ -70,7 +73,9 @@ def burst(count: int, own, foreign) -> None:
     ("own", "foreign"),
     [(increment("tokens"), increment("tokens")), (increment("tokens"), increment("other")), (append, append)],
     ids=["one sum", "two fields", "one list"])
-def test_four_times_the_edits_of_two_writers_take_four_times_the_work(own, foreign) -> None:
+def test_four_times_the_edits_of_two_writers_take_four_times_the_work(own, foreign, monkeypatch) -> None:
+    # A comparison of identities then counts too.
+    monkeypatch.setattr(operator, "is_not", lambda first, second: first is not second)
     few, many = (lines_run(lambda count=count: burst(count, own, foreign)) for count in (150, 600))
     assert many < 4.4 * few
 
@@ -93,3 +98,22 @@ def test_appended_items_move_together_as_each_would_alone(seed) -> None:
         for position, preview in enumerate(expected):
             expected[position], step = _move_past(preview, step)
         assert [edit.preview for edit in session.log.pending] == expected
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_a_long_list_has_the_same_patch_as_one_that_shares_nothing(seed) -> None:
+    rng = random.Random(seed)
+    changes = [
+        lambda items, at: items.append(1), lambda items, at: items.insert(at, 1.0), lambda items, at: items.pop(at),
+        lambda items, at: operator.setitem(items, at, rng.choice([1, True, 1.0])), lambda items, at: items.reverse(),
+        lambda items, at: items.extend([0, 1]), lambda items, at: heapq.heappush(items, 0)]
+    values = [_freeze([rng.choice([1, 1, 1, 2]) for _ in range(140)])]
+    for _ in range(60):
+        draft = Draft(values[-1])
+        for change in rng.choices(changes, k=rng.choice([1, 2])):
+            change(draft.value, rng.choice([0, -1, rng.randrange(len(draft.value))]))
+        sealed = _Sealer().seal(draft.value)
+        assert json.dumps(sealed) == json.dumps(draft.value)
+        values.append(rng.choice([sealed, _patched(values[-1], _diff(values[-1], sealed))]))
+        old = rng.choice(values[-4:])
+        assert json.dumps(_diff(old, values[-1])) == json.dumps(_diff(list(old), list(values[-1])))

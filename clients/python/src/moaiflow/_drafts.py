@@ -13,6 +13,7 @@ from ._frozen import _ABSENT, _READ_ONLY, _FrozenDict, _FrozenList, _sort_fields
 from ._models import JSON
 from ._operations import _int64
 from ._patches import _changed_names, _distinct_indexes
+from ._shared_items import _copy_list, _splice_list
 from ._stored_values import _StateEncoder
 from ._thawed import _close_thawed, _thaw, _ThawedDict, _ThawedList
 
@@ -129,6 +130,8 @@ class _Sealer:
         return fields if is_changed else origin
 
     def _seal_items(self, edited: list[JSON], origin: list[JSON] | None) -> JSON:
+        if origin is not None and (extended := self._seal_extended(edited, origin)):
+            return extended
         old = origin or []
         items = list.copy(edited)
         # The items of an equal end are sealed already, although an insertion or removal has moved them.
@@ -138,3 +141,16 @@ class _Sealer:
         if origin is not None and len(items) == len(old) and all(map(operator.is_, items, old)):
             return origin
         return _FrozenList(items)
+
+    def _seal_extended(self, edited: list[JSON], origin: list[JSON]) -> _FrozenList | None:
+        """Returns None unless the draft has only added items to the end. It visits only those."""
+        if len(edited) <= len(origin) or hasattr(edited, "_is_rearranged"):
+            return None
+        added = list.__getitem__(edited, slice(len(origin), None))
+        items = _copy_list(origin)
+        _splice_list(items, len(origin), len(origin), added)
+        # `heapq` bypasses the list's methods. Comparing identical items takes almost no time.
+        if items != edited:
+            return None
+        _splice_list(items, len(origin), len(items), [self._seal(item) for item in added])
+        return items

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import array
 from typing import Any, NoReturn
 
 from ._models import JSON
@@ -18,7 +19,9 @@ def _reject_change(*_arguments: object, **_options: object) -> NoReturn:
 
 
 class _FrozenList(list[JSON]):
-    __slots__ = ()
+    __slots__ = ("_ids",)
+    # The ids of the items, once `_shared_items` has needed them.
+    _ids: array.array[int]
 
     def __reduce__(self) -> tuple[Any, ...]:
         return list, (list(self),)

@@ -11,6 +11,7 @@ from typing import Any
 
 from ._frozen import _ABSENT, _freeze, _FrozenDict, _FrozenList, _sort_fields
 from ._models import JSON
+from ._shared_items import _copy_list, _shared_ends, _splice_list
 from ._text_diff import _enclosing_step, _text_differences
 from ._text_steps import _is_long_or_multiline, _line_step, _splice_text
 
@@ -81,8 +82,10 @@ def _diff(old: JSON, new: JSON, is_typed: Callable[[str], bool] | None = None, p
         return steps
     elif isinstance(old, list) and isinstance(new, list):
         if len(old) == len(new):
+            start, end = _shared_ends(old, new)
+            indexes = _distinct_indexes(old[start:len(old) - end], new[start:len(new) - end])
             return [
-                step for index in _distinct_indexes(old, new)
+                step for index in (start + each for each in indexes)
                 for step in _diff(old[index], new[index], is_typed, f"{path}/{index}")]
         start, old_rest, new_rest = _without_equal_ends(old, new)
         return [{"path": path, "index": start, "old": old_rest, "new": new_rest}]
@@ -93,14 +96,19 @@ def _diff(old: JSON, new: JSON, is_typed: Callable[[str], bool] | None = None, p
 
 def _without_equal_ends(old: list[JSON], new: list[JSON]) -> tuple[int, list[JSON], list[JSON]]:
     """Returns the length of the equal start, and the two rests."""
-    start = _equal_length(old, new)
-    end = _equal_length(old[start:][::-1], new[start:][::-1])
+    start, end = _shared_ends(old, new)
+    start += _equal_length(old, new, range(start, min(len(old), len(new))))
+    most = min(len(old), len(new)) - start
+    end = min(end, most)
+    end += _equal_length(old, new, range(-1 - end, -1 - most, -1))
     return start, old[start:len(old) - end], new[start:len(new) - end]
 
 
-def _equal_length(first: list[JSON], second: list[JSON]) -> int:
-    different = (index for index in _distinct_indexes(first, second) if not _is_same(first[index], second[index]))
-    return next(different, min(len(first), len(second)))
+def _equal_length(first: list[JSON], second: list[JSON], indexes: range) -> int:
+    """The number of the indexes before the first at which the lists differ."""
+    distinct = _distinct_indexes(map(first.__getitem__, indexes), map(second.__getitem__, indexes))
+    different = (count for count in distinct if not _is_same(first[indexes[count]], second[indexes[count]]))
+    return next(different, len(indexes))
 
 
 def _escape_segment(name: str) -> str:
@@ -243,14 +251,14 @@ class _Patcher:
         if id(container) not in self._copies:
             if not isinstance(container, (dict, list)):
                 raise _PatchMisfit
-            container = _FrozenDict(container) if isinstance(container, dict) else _FrozenList(container)
+            container = _FrozenDict(container) if isinstance(container, dict) else _copy_list(container)
             self._copies[id(container)] = container
             self._store(parent, key, container)
         return container
 
     def _store(self, parent: JSON, key: Any, value: JSON) -> None:
-        if isinstance(parent, list):
-            list.__setitem__(parent, slice(key, key + 1), [] if value is _ABSENT else [value])
+        if isinstance(parent, _FrozenList):
+            _splice_list(parent, key, key + 1, [] if value is _ABSENT else [value])
         elif value is _ABSENT:
             dict.pop(parent, key, None)
         else:
@@ -274,6 +282,6 @@ def _list_index(segment: str, length: int) -> int:
 def _replace_items(items: JSON, step: _Step) -> None:
     start = step["index"]
     end = start + len(step["old"])
-    if not (isinstance(items, list) and 0 <= start <= len(items) and _is_same(items[start:end], step["old"])):
+    if not (isinstance(items, _FrozenList) and 0 <= start <= len(items) and _is_same(items[start:end], step["old"])):
         raise _PatchMisfit
-    list.__setitem__(items, slice(start, end), step["new"])
+    _splice_list(items, start, end, step["new"])

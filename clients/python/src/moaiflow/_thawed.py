@@ -6,7 +6,7 @@ TypeError, so the change is neither lost nor visible in the copy's value.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from ._frozen import _disable_mutation, _FrozenDict, _FrozenList
@@ -71,7 +71,8 @@ class _ThawedDict(dict[str, JSON]):
 
 
 class _ThawedList(list[JSON]):
-    __slots__ = ("_origin",)
+    # `_is_rearranged` is set by each method that can change the list in another way than by adding to its end.
+    __slots__ = ("_is_rearranged", "_origin")
 
     def __getitem__(self, index: Any) -> JSON:
         if isinstance(index, slice):
@@ -79,7 +80,8 @@ class _ThawedList(list[JSON]):
         item = list.__getitem__(self, index)
         if type(item) in _FROZEN_TYPES:
             item = _thaw(item)
-            self[index] = item
+            list.__setitem__(self, index, item)
+            self._is_rearranged = True
         return item
 
     def __iter__(self) -> Iterator[JSON]:
@@ -117,7 +119,20 @@ class _ThawedList(list[JSON]):
         return list(self)
 
     def pop(self, index: Any = -1, /) -> JSON:
+        self._is_rearranged = True
         return _thaw(list.pop(self, index))
+
+
+def _rearranging(method: Callable[..., Any]) -> Callable[..., Any]:
+    def call(items: _ThawedList, /, *arguments: Any, **options: Any) -> Any:
+        items._is_rearranged = True
+        return method(items, *arguments, **options)
+
+    return call
+
+
+for _name in ("__setitem__", "__delitem__", "clear", "insert", "remove", "reverse", "sort"):
+    setattr(_ThawedList, _name, _rearranging(getattr(list, _name)))
 
 
 class _ClosedDict(dict[str, JSON]):
@@ -130,7 +145,7 @@ class _ClosedDict(dict[str, JSON]):
 
 
 class _ClosedList(list[JSON]):
-    __slots__ = ("_origin",)
+    __slots__ = ("_is_rearranged", "_origin")
 
     def __reduce__(self) -> tuple[Any, ...]:
         return list, (list(self),)
