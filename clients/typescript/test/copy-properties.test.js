@@ -99,8 +99,8 @@ class ModelHub {
     const {shown} = state;
     const outcome = state.receive(updates.shift(), 0);
     assert.deepEqual(applyPatch(shown, outcome.steps), state.shown);
-    if (state.pending.every(edit => edit.preview || edit.followsRejected)) {
-      assert.deepEqual(applyPatch(state.confirmed, state.pending.flatMap(edit => edit.preview ?? [])), state.shown);
+    if (state.pending.every(edit => state.previews.has(edit) || edit.followsRejected)) {
+      assert.deepEqual(applyPatch(state.confirmed, state.previews.steps), state.shown);
     }
     return outcome;
   }
@@ -132,7 +132,7 @@ seeded(60, "authors who type at once see each other, lose no key, and keep their
       author.caret = movePosition(author.caret, [{start, end: start, text: step.new}], "before");
       text = applyPatch({text}, [step]).text;
     }
-    assert(client.state.pending.every(edit => edit.preview));
+    assert(client.state.pending.every(edit => client.state.previews.has(edit)));
   };
   const type = client => {
     const author = authors.get(client);

@@ -28,6 +28,11 @@ test("an edit shares the parts that it does not change, and does not look into u
   assert.equal(edited(before, ({value}) => value.list[0].a = 1), before);
 });
 
+test("a converted object has its fields in the hub's order, because the copy keeps it once it is confirmed", () => {
+  const after = edited({}, ({value}) => value.item = {toJSON: () => ({b: [{d: 1, c: 2}], a: 3})});
+  assert.equal(JSON.stringify(after), "{\"item\":{\"a\":3,\"b\":[{\"c\":2,\"d\":1}]}}");
+});
+
 test("a draft works like a plain value", () => {
   const plain = {a: [{b: [1]}, 2], c: {d: null}};
   edited(plain, ({value}) => {

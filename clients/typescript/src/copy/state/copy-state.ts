@@ -13,8 +13,9 @@ import {LatestRun} from "./latest-run.js";
 import type {EditRules, Rejection, Update} from "./messages.js";
 import {CopyKind, Rules, rulesOf} from "./operations.js";
 import {applyPatch, diff, inverseOf, Patch, soleTextStep, Step, textStep, tryPatch, withTypedSteps} from "./patch.js";
-import {PendingEdit, PendingEdits, ReplayedEdit} from "./pending-edits.js";
+import {PendingEdit, PendingEdits, ReplayedEdit, WithdrawnEdit} from "./pending-edits.js";
 import {Policy} from "./policy.js";
+import type {Previews} from "./previews.js";
 import {RunEnd} from "./run-end.js";
 import {Showing, ShownValue} from "./shown-value.js";
 import {partsOf} from "./update-parts.js";
@@ -22,7 +23,7 @@ import {partsOf} from "./update-parts.js";
 const MAX_PENDING_EDITS = 10_000;
 const MAX_OPERATIONS = 9999;
 
-const previewsOf = (edits: PendingEdit[]) => edits.flatMap(edit => edit.preview ?? []);
+const previewsOf = (edits: WithdrawnEdit[]) => edits.flatMap(edit => edit.preview ?? []);
 
 /** What an edit began with, and what has happened to the copy since. */
 export interface OpenDraft {
@@ -106,6 +107,10 @@ export class CopyState {
 
   get pending(): readonly PendingEdit[] {
     return this.edits.all;
+  }
+
+  get previews(): Previews {
+    return this.edits.previews;
   }
 
   /** Whether all edits up to `n` have an outcome. */
@@ -281,13 +286,15 @@ export class CopyState {
     // The author can type another key before the hub rejects the followers of a contested edit.
     if (undone.some(edit => edit.isContested)) this.latestRun.noteConflict(marked.at(-1)?.n ?? 0, now);
     const accepted = taken.filter(edit => !isRejected(edit));
-    this.runEnd.passContest(accepted.at(-1), this.pending[0]);
+    this.runEnd.passContest(accepted.at(-1)?.preview, edits);
     const foreign = taken.length === 0 && patch ? withTypedSteps(patch, this.policy.isTyped) :
                                                   this.foreignSteps(before, previewsOf(accepted));
-    const moved = foreign.flatMap(step => edits.movePast(step, this.policy.isTyped) ?? []);
+    const previewCount = edits.previews.count;
+    const moved = foreign.flatMap(step => edits.previews.movePast(step, this.policy.isTyped) ?? []);
+    const hasCollided = edits.previews.count < previewCount;
     const undoing = inverseOf(previewsOf([...taken.filter(isRejected), ...marked]));
     const released = [...taken, ...marked].flatMap(edit => edit.preview || edit.followsRejected ? [] : edit.paths);
-    const steps = this.view.showUpdate(this.confirmed, moved, {undoing, released});
+    const steps = this.view.showUpdate(this.confirmed, moved, {undoing, released, hasCollided});
     this.size.noteChange(steps);
     this.runEnd.noteUpdate(steps);
     this.appendEnds.noteUpdate(steps);
@@ -307,7 +314,10 @@ export class CopyState {
 
   private foreignSteps(before: Maybe, accepted: Patch): Patch {
     const expected = tryPatch(before, accepted);
-    return this.diff(expected ? expected.value : before, this.confirmed);
+    const foreign = this.diff(expected ? expected.value : before, this.confirmed);
+    // This equal value shares its parts with the pending edits, so later comparisons skip them.
+    if (expected && foreign.length === 0) this.confirmed = expected.value;
+    return foreign;
   }
 
   private addOperations({cursor: base}: OpenDraft, operations: AppliedOperation[], madeAt: number): Committed {

@@ -3,7 +3,7 @@ import {utf8Length} from "../../platform/utf8.js";
 import {isBelow} from "../values/tree.js";
 import type {CopyState} from "./copy-state.js";
 import type {EditRequest, Opening, OperationsEdit, PatchEdit} from "./messages.js";
-import {isTextStep, Patch, soleTextStep} from "./patch.js";
+import {Patch, soleTextStep} from "./patch.js";
 import type {PendingEdit} from "./pending-edits.js";
 
 const MAX_BATCH_EDITS = 1000;
@@ -138,9 +138,9 @@ export class Outbox {
   }
 
   /** Returns undefined unless the edit's preview has only text steps in typed texts. */
-  private typedPreviewOf(edit: PendingEdit|undefined): Patch|undefined {
-    const preview = edit?.preview;
-    return preview?.every(step => isTextStep(step) && this.state.policy.isTyped(step.path)) ? preview : undefined;
+  private typedPreviewOf(edit: PendingEdit): Patch|undefined {
+    const preview = this.state.previews.textStepsOf(edit);
+    return preview?.every(step => this.state.policy.isTyped(step.path)) ? preview : undefined;
   }
 
   private * operationEdits(now: number): Generator<OperationsEdit, void> {

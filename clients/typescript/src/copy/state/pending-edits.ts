@@ -2,8 +2,8 @@ import type {AppliedOperation} from "../../generated/responses.js";
 import type {Maybe} from "../values/tree.js";
 import {Holds} from "./holds.js";
 import type {EditRules} from "./messages.js";
-import {movePatch} from "./moving.js";
-import {applyPatch, diff, Patch, Step, tryPatch} from "./patch.js";
+import {applyPatch, diff, Patch, tryPatch} from "./patch.js";
+import {Previews} from "./previews.js";
 
 export interface PendingEdit {
   n: number;
@@ -17,8 +17,6 @@ export interface PendingEdit {
   /** Leads from the previous edit's result to the value that the draft began with. */
   from: Patch;
   patch: Patch;
-  /** The patch, moved so that it applies to the confirmed value with the earlier previews. */
-  preview?: Patch;
   paths: readonly string[];
   /** A marked edit does not hold its paths. */
   followsRejected: boolean;
@@ -27,6 +25,11 @@ export interface PendingEdit {
   /** The preview has collided with a removal, in a typed text. */
   isContested?: boolean;
 }
+
+/** An edit that is decided or has been marked, with the preview that it had until then. */
+export type WithdrawnEdit = PendingEdit&{preview: Patch | undefined};
+
+type NewEdit = Omit<PendingEdit, "from">&{from?: Patch, preview?: Patch};
 
 export interface ReplayedEdit {
   edit: PendingEdit;
@@ -43,6 +46,7 @@ type IsTyped = (path: string) => boolean;
 export class PendingEdits {
   /** The paths of the edits that have no preview, and are not marked. */
   readonly holds = new Holds();
+  readonly previews = new Previews(edit => this.holds.add(edit.paths));
   private readonly queue: PendingEdit[] = [];
   /** The value that the oldest edit's `from` starts at. */
   private start: Maybe;
@@ -53,12 +57,14 @@ export class PendingEdits {
     return this.queue;
   }
 
-  add(edit: Omit<PendingEdit, "from">&{from?: Patch}, began: Maybe, edited: Maybe, isTyped?: IsTyped): void {
+  add({preview, ...fields}: NewEdit, began: Maybe, edited: Maybe, isTyped?: IsTyped): void {
     const isFirst = this.queue.length === 0;
     if (isFirst) this.start = began;
-    this.queue.push({...edit, from: isFirst ? [] : edit.from ?? diff(this.end, began, isTyped)});
+    const edit = {...fields, from: isFirst ? [] : fields.from ?? diff(this.end, began, isTyped)};
+    this.queue.push(edit);
     this.end = edited;
-    if (!edit.followsRejected && !edit.preview) this.holds.add(edit.paths);
+    if (preview) this.previews.add(edit, preview);
+    if (!edit.followsRejected && !preview) this.holds.add(edit.paths);
   }
 
   /** Rebuilds the two values of each edit. */
@@ -77,7 +83,7 @@ export class PendingEdits {
   }
 
   /** Removes the edits whose numbers are at most `n`. */
-  takeUpTo(n: number): PendingEdit[] {
+  takeUpTo(n: number): WithdrawnEdit[] {
     const kept = this.queue.findIndex(edit => edit.n > n);
     const taken = this.queue.splice(0, kept < 0 ? this.queue.length : kept);
     if (kept > 0) this.start = applyPatch(this.start, taken.flatMap(edit => [...edit.from, ...edit.patch]));
@@ -86,66 +92,39 @@ export class PendingEdits {
       this.end = undefined;
     }
     for (const edit of taken) this.release(edit);
-    return taken;
+    const previews = this.previews.takeUpTo(n);
+    return taken.map(edit => ({...edit, preview: previews.get(edit)}));
   }
 
   /** Marks the patch edits that may build on a rejected edit. Returns them as they were before. */
-  markFollowers(paths: readonly string[]): PendingEdit[] {
+  markFollowers(paths: readonly string[]): WithdrawnEdit[] {
     const marked = [];
     const undone = Holds.of(paths);
     for (const edit of this.queue) {
       if (edit.form !== "patch" || edit.followsRejected || !undone.overlaps(edit.paths)) continue;
-      marked.push({...edit});
+      marked.push(edit);
       this.release(edit);
       edit.followsRejected = true;
-      edit.preview = undefined;
       undone.add(edit.paths);
     }
-    return marked;
-  }
-
-  /** Moves a foreign step and the previews past each other. Returns the step as it applies after the previews. */
-  movePast(step: Step, isTyped: IsTyped): Step|undefined {
-    let foreign: Step|undefined = step;
-    this.siftPreviews((edit, preview) => {
-      if (!foreign) return preview;
-      const moved = movePatch(preview, foreign);
-      if ("isRemoval" in moved) {
-        edit.isContested = moved.isRemoval && isTyped(moved.path);
-        return undefined;
-      }
-      foreign = moved.foreign;
-      return moved.local;
-    });
-    return foreign;
+    const previews = this.previews.takeMarked();
+    return marked.map(edit => ({...edit, followsRejected: false, preview: previews.get(edit)}));
   }
 
   /** Applies the previews. An edit loses a preview that does not fit. */
   withPreviews(confirmed: Maybe): Maybe {
-    const whole = tryPatch(confirmed, this.queue.flatMap(edit => edit.preview ?? []));
+    const whole = tryPatch(confirmed, this.previews.steps);
     if (whole) return whole.value;
     let value = confirmed;
-    this.siftPreviews((_, preview) => {
+    this.previews.sift(preview => {
       const applied = tryPatch(value, preview);
       if (applied) value = applied.value;
-      return applied && preview;
+      return applied !== undefined;
     });
     return value;
   }
 
-  /** Replaces each preview in order. An edit that loses its preview takes those of the edits that build on it. */
-  private siftPreviews(replace: (edit: PendingEdit, preview: Patch) => Patch | undefined): void {
-    const lost = new Holds();
-    for (const edit of this.queue) {
-      if (!edit.preview) continue;
-      edit.preview = lost.overlaps(edit.paths) ? undefined : replace(edit, edit.preview);
-      if (edit.preview) continue;
-      lost.add(edit.paths);
-      this.holds.add(edit.paths);
-    }
-  }
-
   private release(edit: PendingEdit): void {
-    if (!edit.followsRejected && !edit.preview) this.holds.remove(edit.paths);
+    if (!edit.followsRejected && !this.previews.has(edit)) this.holds.remove(edit.paths);
   }
 }

@@ -1,7 +1,7 @@
 import {utf8Length} from "../../platform/utf8.js";
 import {markAfter, moveMark, movePatches} from "./moving.js";
 import {Patch, soleTextStep, Step} from "./patch.js";
-import type {PendingEdit} from "./pending-edits.js";
+import type {PendingEdits} from "./pending-edits.js";
 
 export interface PlacedEdit {
   patch: Patch;
@@ -39,11 +39,11 @@ export class RunEnd {
   }
 
   /** Passes the mark of a shared removal along its run. See "Shared removals" in docs/internals/CopyProtocol.md. */
-  passContest(accepted: PendingEdit|undefined, next: PendingEdit|undefined): void {
-    const removal = soleTextStep(accepted?.preview);
+  passContest(accepted: Patch|undefined, {all: [next], previews}: PendingEdits): void {
+    const removal = soleTextStep(accepted);
     if (!removal?.contested || removal.new !== "") return;
-    const step = soleTextStep(next?.preview);
-    if (next && step?.continues) next.preview = [{...step, contested: true}];
+    const step = soleTextStep(next && previews.textStepsOf(next));
+    if (next && step?.continues) previews.replaceTextSteps(next, [{...step, contested: true}]);
     if (!next) this.mark &&= {...this.mark, contested: true};
   }
 

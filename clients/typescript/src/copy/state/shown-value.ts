@@ -21,6 +21,8 @@ export interface Withdrawal {
   undoing: Patch;
   /** The paths that edits without a preview have held until now. */
   released: readonly string[];
+  /** Whether an edit has lost its preview in a collision. */
+  hasCollided: boolean;
 }
 
 /** The confirmed value of a map, register or document, with its pending edits. */
@@ -57,7 +59,7 @@ export class ShownValue {
     /** Leads from `edited` to the shown value, if that is known. It saves a comparison for each key of a run. */
     let missed: Patch|undefined;
     for (const each of stored) {
-      const edit = {...each};
+      const edit: PendingEdit&{preview?: Patch} = {...each};
       // The edits of a counter or a set form no chain of values, so the next edit must not find one.
       if (edit.operations) {
         this.edits.add(edit, undefined, undefined);
@@ -83,10 +85,11 @@ export class ShownValue {
    * Shows a new confirmed value of a document, and returns how the shown value changes.
    * @param foreign The update's foreign steps, moved past the previews.
    */
-  showUpdate(confirmed: Maybe, foreign: Patch, {undoing, released}: Withdrawal): Patch {
+  showUpdate(confirmed: Maybe, foreign: Patch, {undoing, released, hasCollided}: Withdrawal): Patch {
     const {edits, visible} = this;
     const isPlain = undoing.length === 0 && released.length === 0 && edits.holds.isEmpty;
-    const applied = edits.all.length === 0 ? {value: confirmed} : isPlain && tryPatch(this.previewed, foreign);
+    const hasAllPreviews = undoing.length === 0 && !hasCollided;
+    const applied = edits.all.length === 0 ? {value: confirmed} : hasAllPreviews && tryPatch(this.previewed, foreign);
     this.previewed = applied ? applied.value : edits.withPreviews(confirmed);
     this.visible = edits.holds.overlay(this.previewed, visible);
     if (isPlain && applied) return foreign;

@@ -39,7 +39,7 @@ export interface EarlierId {
 }
 
 /** `madeAt` is by the wall clock. */
-export type StoredEdit = Omit<PendingEdit, "preview"|"continuesRun">;
+export type StoredEdit = Omit<PendingEdit, "continuesRun">;
 /** The fields of an edit that can change while it is pending. */
 export type EditMarks = Pick<StoredEdit, "n"|"base"|"followsRejected"|"isContested">;
 

@@ -67,7 +67,7 @@ export class Recorder {
       const old = known[index];
       return old && (old.base !== base || old.followsRejected !== followsRejected || old.isContested !== isContested);
     });
-    const edits = state.pending.slice(known.length).map(({preview, continuesRun, ...edit}) => {
+    const edits = state.pending.slice(known.length).map(({continuesRun, ...edit}) => {
       return {...edit, madeAt: Math.round(wallMs - (now - edit.madeAt))};
     });
     const first = known.length === 0 ? edits[0] : undefined;

@@ -5,7 +5,7 @@ import {hasFloats, restoreFloats} from "../../floats.js";
 import {Float, isWellFormed, Json, MAX_DEPTH, stringify} from "../../json.js";
 import {parse, setOwn} from "../../json-parser.js";
 import {sourceOfView} from "./frozen.js";
-import {Container, fieldOf, isContainer, isRecord, Maybe, objectOf} from "./tree.js";
+import {Container, fieldOf, isContainer, isRecord, Maybe, objectOf, withSortedFields} from "./tree.js";
 
 export const INSPECT = Symbol.for("nodejs.util.inspect.custom");
 
@@ -94,7 +94,7 @@ export class Drafting {
         if (Object.getPrototypeOf(draft) === Object.prototype) return this.settleObject(draft, source, depth + 1);
       }
     }
-    return this.restore(original, parse(stringify(draft)));
+    return this.restore(original, withSortedFields(parse(stringify(draft))));
   }
 
   private settleObject(draft: object, source: Maybe, depth: number): Json {

@@ -1,6 +1,6 @@
 // A copy never mutates a value. A new value shares its unchanged parts with the old one, so identity means equality.
 
-import {Float, isObject, Json, JsonObject} from "../../json.js";
+import {Float, isObject, Json, JsonObject, mapChildren} from "../../json.js";
 import {compareUtf8} from "../../platform/utf8.js";
 
 /** A value, or undefined if the key or the field is absent. */
@@ -24,6 +24,12 @@ export function fieldOf(value: Maybe, name: string): Maybe {
 export function objectOf(fields: Iterable<[string, Maybe]>): JsonObject {
   const present = [...fields].filter(([, value]) => value !== undefined);
   return Object.fromEntries(present.sort(([first], [second]) => compareUtf8(first, second))) as JsonObject;
+}
+
+/** Orders the fields at every level as the hub does. */
+export function withSortedFields(value: Json): Json {
+  const copy = mapChildren(value, withSortedFields);
+  return isRecord(copy) ? objectOf(Object.entries(copy)) : copy;
 }
 
 /** Returns the object with these fields replaced or removed, or the object itself if that changes nothing. */
