@@ -28,6 +28,25 @@ test("an edit shares the parts that it does not change, and does not look into u
   assert.equal(edited(before, ({value}) => value.list[0].a = 1), before);
 });
 
+test("the flat records of a long list need no accessor, and stay shared unless they change", () => {
+  const records = Array.from({length: 50}, (_, id) => ({id, note: null}));
+  const before = [...records, {id: 50, tags: []}, JSON.parse("{\"__proto__\": 1}")];
+  const after =
+      edited(before, ({value}) => {
+        assert.equal(Object.values(Object.getOwnPropertyDescriptors(value)).filter(each => each.get).length, 2);
+        value[0].note = "changed";
+        value[1].added = 1;
+        delete value[2].note;
+        value[3].note = undefined;
+        value[50].tags.push("new");
+        value.reverse();
+      }).toReversed();
+  assert.deepEqual(after.slice(0, 4), [{id: 0, note: "changed"}, {id: 1, note: null, added: 1}, {id: 2}, {id: 3}]);
+  assert.deepEqual(after.flatMap((item, index) => item === before[index] ? [] : [index]), [0, 1, 2, 3, 50]);
+  assert.deepEqual([before[0], before[50].tags], [{id: 0, note: null}, []]);
+  assert.equal(edited(before, ({value}) => value[7].id = 7), before);
+});
+
 test("a converted object has its fields in the hub's order, because the copy keeps it once it is confirmed", () => {
   const after = edited({}, ({value}) => value.item = {toJSON: () => ({b: [{d: 1, c: 2}], a: 3})});
   assert.equal(JSON.stringify(after), "{\"item\":{\"a\":3,\"b\":[{\"c\":2,\"d\":1}]}}");

@@ -4,8 +4,12 @@
 import {hasFloats, restoreFloats} from "../../floats.js";
 import {Float, isWellFormed, Json, MAX_DEPTH, stringify} from "../../json.js";
 import {parse, setOwn} from "../../json-parser.js";
+import {FlatCopy} from "./flat-copies.js";
 import {sourceOfView} from "./frozen.js";
 import {Container, fieldOf, isContainer, isRecord, Maybe, objectOf, withSortedFields} from "./tree.js";
+
+/** A list of up to this many items has an accessor for each container. */
+const FEW_ITEMS = 16;
 
 export const INSPECT = Symbol.for("nodejs.util.inspect.custom");
 
@@ -54,7 +58,10 @@ export class Drafting {
     const draft: unknown[] = source.slice();
     source.forEach((item, index) => {
       if (item instanceof Float) draft[index] = this.scalar(item);
-      if (isContainer(item)) this.defer(draft, index, item);
+      if (!isContainer(item)) return;
+      const copy = source.length > FEW_ITEMS ? FlatCopy.of(item) : undefined;
+      if (!copy) return this.defer(draft, index, item);
+      draft[index] = copy;
     });
     return draft;
   }
@@ -88,7 +95,7 @@ export class Drafting {
     if (typeof draft === "object" && draft !== null) {
       const shared = sourceOfView(draft);
       if (shared) return shared;
-      const source = this.sources.get(draft) ?? original;
+      const source = this.sourceOf(draft) ?? original;
       if (typeof (draft as {toJSON?: unknown}).toJSON !== "function") {
         if (Array.isArray(draft)) return this.settleList(draft, Array.isArray(source) ? source : [], depth + 1);
         if (Object.getPrototypeOf(draft) === Object.prototype) return this.settleObject(draft, source, depth + 1);
@@ -120,6 +127,12 @@ export class Drafting {
     const traced: Json[] = [];
     for (let index = 0; index < draft.length; index++) {
       const part = draft[index];
+      const unchanged = FlatCopy.unchangedSourceOf(part);
+      if (unchanged) {
+        items.push(unchanged);
+        traced.push(unchanged);
+        continue;
+      }
       const isKept = part === source[index] && part !== undefined;
       items.push(isKept ? part as Json : this.settle(part, undefined, depth));
       const origin = typeof part === "object" && part !== null ? this.originOf(part, isKept) : undefined;
@@ -134,7 +147,11 @@ export class Drafting {
   }
 
   private originOf(part: object, isKept: boolean): Maybe {
-    return isKept ? part as Json : this.sources.get(part) ?? sourceOfView(part);
+    return isKept ? part as Json : this.sourceOf(part) ?? sourceOfView(part);
+  }
+
+  private sourceOf(part: object): Container|undefined {
+    return FlatCopy.sourceOf(part) ?? this.sources.get(part);
   }
 
   private restore(original: Maybe, edited: Json): Json {
