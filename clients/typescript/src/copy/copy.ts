@@ -134,7 +134,8 @@ export class ReadOnlyCopy<Value = Json> {
    * changes keep the caret, the selection and an IME composition. Give the path the merge rule "text".
    *
    * The field is read-only while the copy is, or while the path has another kind of value. An absent or null value
-   * shows as empty. Returns a function that unbinds the field.
+   * shows as empty. A text that the schema refuses stays in the field, which is `:invalid` until the text is saved.
+   * Returns a function that unbinds the field.
    */
   bindText(field: TextField, path: string, options: BindOptions = {}): () => void {
     const binding = new TextBinding(this.session, field, path, options);

@@ -8,6 +8,7 @@ import {atExit} from "../platform/at-exit.js";
 import {randomId} from "../platform/random.js";
 import {UnloadWarning} from "../platform/unload-warning.js";
 import {currentHandler} from "../running-handlers.js";
+import type {FieldInput} from "./binding/field-input.js";
 import {ChangeDelivery, MAX_LOST_EDITS} from "./changes.js";
 import {EditHandle, EditHandles} from "./edit-handles.js";
 import {CopyLink} from "./link/link.js";
@@ -25,6 +26,8 @@ import type {Ledger} from "./store/ledger.js";
 import {isEqual} from "./values/tree.js";
 
 const NO_REFUSED_EDITS: readonly RefusedEdit[] = [];
+/** A flush waits for a field's edits before a refusal, for one attempt, and for the input that has waited for that. */
+const MAX_INPUT_ROUNDS = 3;
 
 /** The life of one copy, from `open` until `close` or a permanent error. `StoredSession` adds a store. */
 export class CopySession {
@@ -43,6 +46,8 @@ export class CopySession {
    * those are known. They are also called when the copy stops accepting edits.
    */
   readonly views = new Set<(steps: Patch|undefined, source: "hub"|"program") => void>();
+  /** Of the bound fields. Each reports the rejections whose text it keeps. */
+  readonly inputs = new Set<FieldInput>();
   protected readonly link: CopyLink;
   private readonly handles = new EditHandles((decided, signal) => this.awaitOutcome(decided, signal));
   protected readonly running = new AbortController();
@@ -116,6 +121,13 @@ export class CopySession {
     this.publishStatus();
   }
 
+  /** The next `flush` or `close` throws the refusal of a text that the input has not saved. */
+  dropInput(input: FieldInput): void {
+    if (!this.inputs.delete(input) || !input.refusal) return;
+    this.rejections.add(0, input.refusal);
+    this.publishStatus();
+  }
+
   async open(signal: AbortSignal|undefined): Promise<void> {
     const {transport} = this.api;
     const opening = transport.scope(signal);
@@ -186,7 +198,14 @@ export class CopySession {
   }
 
   flush(signal: AbortSignal|undefined): Promise<void> {
-    return this.rejections.reportAfter(currentHandler(), this.state.newest, () => this.catchUp(signal));
+    return this.rejections.reportAfter(currentHandler(), this.state.newest, async () => {
+      await this.catchUp(signal);
+      for (const input of this.inputs) input.retry();
+      for (let round = 0; round < MAX_INPUT_ROUNDS && [...this.inputs].some(input => input.isSaving); round++) {
+        await this.catchUp(signal);
+      }
+      if (this.inputRefusal) throw this.inputRefusal;
+    });
   }
 
   /** Only the first call reports an error. */
@@ -271,6 +290,13 @@ export class CopySession {
     return `the copy of "${this.state.key}"`;
   }
 
+  private get inputRefusal(): EditRejectedError|undefined {
+    for (const {refusal} of this.inputs) {
+      if (refusal) return refusal;
+    }
+    return undefined;
+  }
+
   /** Changes the state, and then tells the program. */
   private advance(update: Omit<Update, "cursor">, change: () => Outcome): void {
     const {patch, reset, agentId, lost = [], combined = []} = update;
@@ -278,14 +304,18 @@ export class CopySession {
     const before = state.confirmed;
     const mayBeSilent = changes.hasListeners && (patch.length === 0 || reset);
     const shown = mayBeSilent ? state.shown : undefined;
-    const {decidedCount, rejected, steps: shownSteps} = change();
+    const {decidedCount, rejected, steps: shownSteps, corrections = []} = change();
     this.noteAdvance?.();
+    const errors = this.errorsOf(rejected);
+    const [rejection] = errors.values();
+    const kept = new Set([...this.inputs].flatMap(input => input.noteUpdate(corrections, errors)));
     this.updateViews(shownSteps, "hub");
-    const rejection = rejected && this.noteRejection(rejected);
+    this.noteRejections(errors, kept);
     const oldestPending = state.pending[0]?.n ?? Infinity;
     this.handles.acceptBefore(oldestPending);
     this.rejections.forgetBefore(oldestPending);
     this.noteLosses(lost);
+    for (const input of this.inputs) input.proceed();
     this.flushes.settle();
     const isOwn = decidedCount > 0;
     if (!changes.hasListeners) return;
@@ -299,6 +329,7 @@ export class CopySession {
 
   private async finish(): Promise<void> {
     const {pending} = this.state;
+    for (const input of this.inputs) input.retry();
     try {
       // A copy that has nothing to deliver closes at once, even if the hub is down.
       if (pending.length > 0 || this.flushes.count > 0) await this.deliverRest();
@@ -308,6 +339,7 @@ export class CopySession {
       this.stop(this.closed);
       await this.release();
     }
+    for (const input of this.inputs) this.dropInput(input);
     this.rejections.reportAll();
   }
 
@@ -352,21 +384,29 @@ export class CopySession {
     }
   }
 
-  /** Returns the error of the first rejected edit. */
-  private noteRejection({rejection, edits}: NonNullable<Outcome["rejected"]>): EditRejectedError {
-    const {transport} = this.api;
-    const {code, detail, conflictId, conflicts: exact = [], violations} = rejection;
+  /** By the numbers of the rejected edits. */
+  private errorsOf(rejected: Outcome["rejected"]): Map<number, EditRejectedError> {
+    const errors = new Map<number, EditRejectedError>();
+    if (!rejected) return errors;
+    const {code, detail, conflictId, conflicts: exact = [], violations} = rejected.rejection;
     const plain = () => withPlainNumbers(exact as unknown as Json) as unknown as DocumentConflict[];
-    const conflicts = transport.exactFloats ? exact : plain();
-    const errors = edits.map(({n, operations}) => {
-      const error = new EditRejectedError(this.state.key, code, detail, operations, conflictId, conflicts, violations);
-      this.rejections.add(n, error);
+    const conflicts = this.exactFloats ? exact : plain();
+    for (const {n, operations} of rejected.edits) {
+      errors.set(n, new EditRejectedError(this.state.key, code, detail, operations, conflictId, conflicts, violations));
+    }
+    return errors;
+  }
+
+  /** @param kept The edits whose text a bound field keeps. */
+  private noteRejections(errors: Map<number, EditRejectedError>, kept: Set<number>): void {
+    let first: EditRejectedError|undefined;
+    for (const [n, error] of errors) {
       this.handles.reject(n, error);
-      return error;
-    });
-    const first = errors[0] as EditRejectedError;
-    transport.warn(first.message);
-    return first;
+      if (kept.has(n)) continue;
+      this.rejections.add(n, error);
+      first ??= error;
+    }
+    if (first) this.warn(first.message);
   }
 
   private noteLosses(lost: readonly LostEdit[]): void {
@@ -387,9 +427,10 @@ export class CopySession {
     return {connected: this.isConnected, pendingEdits: this.state.pending.length, unsavedEdits, error};
   }
 
-  protected publishStatus(): void {
+  publishStatus(): void {
     // A stopped copy cannot deliver its edits, however long the page stays open.
-    this.unloadWarning.set(this.volatileEdits > 0 && !this.running.signal.aborted && this.warnsBeforeUnload === true);
+    const hasUnsaved = this.volatileEdits > 0 || this.inputRefusal !== undefined;
+    this.unloadWarning.set(hasUnsaved && !this.running.signal.aborted && this.warnsBeforeUnload === true);
     this.status.notifyIfChanged();
   }
 

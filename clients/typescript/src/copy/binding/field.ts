@@ -14,7 +14,8 @@ export interface TextField {
 export interface BindOptions {
   /**
    * Called if the copy refuses what the user has entered, such as a paste beyond the size limit. The field has undone
-   * that input. The default is a warning.
+   * that input. It is also called with an `EditRejectedError` if the key's schema refuses the text. The field keeps
+   * that text, and is `:invalid` until it is saved. The default is a warning.
    */
   onError?: (error: unknown) => void;
 }

@@ -1,10 +1,11 @@
 import {after} from "../../abort.js";
+import type {EditRejectedError} from "../../errors.js";
 import type {CopySession} from "../session.js";
 import {isTextStep, Patch, PatchMismatch, spliceOf} from "../state/patch.js";
-import {editText} from "../text-edits.js";
 import {applySplices, Splices} from "../values/splices.js";
-import {checkPointer, textAt} from "../values/texts.js";
+import {checkPointer} from "../values/texts.js";
 import {BindOptions, checkField, focusedElement, Selection, selectionOf, showText, spliceOfInput, TextField} from "./field.js";
+import {FieldInput} from "./field-input.js";
 import {LineEnds} from "./line-ends.js";
 import {findSplices, invert, moveChanges, movePosition, refine} from "./text-changes.js";
 import {Direction, UndoHistory} from "./undo-history.js";
@@ -21,9 +22,10 @@ const boundFields = new WeakSet<TextField>();
 export class TextBinding {
   private readonly field: HTMLTextAreaElement;
   private readonly lineEnds: LineEnds;
+  private readonly input: FieldInput;
   private readonly history = new UndoHistory();
   private readonly listening = new AbortController();
-  /** The copy's text, and the same text as a field shows it. */
+  /** The input's current text, and the same text as a field shows it. */
   private stored = "";
   private text = "";
   /** The field's value before the user's current input. */
@@ -39,6 +41,8 @@ export class TextBinding {
   private onOwnEdit: (() => void)|undefined;
   /** Set while the binding, and not the page, has made the field read-only. */
   private isLocked = false;
+  /** Why the field's text is not saved, as last reported. */
+  private refusalDetail: string|undefined;
 
   constructor(
       private readonly session: CopySession, field: TextField, private readonly path: string,
@@ -49,6 +53,7 @@ export class TextBinding {
     if (boundFields.has(field)) throw new TypeError("the field is already bound; unbind it first");
     boundFields.add(field);
     this.lineEnds = new LineEnds(field.type === "textarea");
+    this.input = new FieldInput(session, path, refusal => this.showRefusal(refusal));
     this.listen();
     session.views.add(this.follow);
     session.preferUnloadWarning();
@@ -61,6 +66,8 @@ export class TextBinding {
     this.render();
     this.listening.abort();
     this.session.views.delete(this.follow);
+    this.input.unbind();
+    this.showRefusal(undefined);
     this.lock(false);
     boundFields.delete(this.field);
   }
@@ -81,7 +88,7 @@ export class TextBinding {
   /** Takes a change of the copy. */
   private readonly follow = (steps: Patch|undefined, source: "hub"|"program" = "program"): void => {
     const {stored, text, onOwnEdit} = this;
-    const current = textAt(this.session.state.shownOrAbsent, this.path);
+    const current = this.input.currentText();
     this.lock(current === undefined || !this.session.acceptsEdits);
     this.stored = current ?? "";
     if (this.stored !== stored) this.text = this.lineEnds.shown(this.stored);
@@ -133,6 +140,19 @@ export class TextBinding {
     if (isLocked === this.isLocked || (isLocked && this.field.readOnly)) return;
     this.isLocked = isLocked;
     this.field.readOnly = isLocked;
+  }
+
+  private showRefusal(refusal: EditRejectedError|undefined): void {
+    const {field, refusalDetail, session, path} = this;
+    if (refusal?.detail === refusalDetail) return;
+    this.refusalDetail = refusal?.detail;
+    // The page's own message stays. A read-only field hides its message.
+    const isOwn = !field.validity.customError || ["", refusalDetail].includes(field.validationMessage);
+    if (isOwn) field.setCustomValidity(refusal?.detail ?? "");
+    session.publishStatus();
+    const {onError = error => session.warn(`the input at "${path}" is not saved: ${String(error)}`)} = this.options;
+    // An error of the callback must not interrupt the copy's update.
+    if (refusal) queueMicrotask(() => onError(refusal));
   }
 
   private prepareInput(event: InputEvent): void {
@@ -221,7 +241,7 @@ export class TextBinding {
     const onRecorded = () => this.text === text && applySplices(text, splices) !== text ? onRefused?.() : onApplied();
     this.onOwnEdit = onRecorded;
     try {
-      editText(session, path, splices.map(splice => this.lineEnds.storedSplice(stored, splice)));
+      this.input.edit(splices.map(splice => this.lineEnds.storedSplice(stored, splice)));
     } catch (error) {
       this.onOwnEdit = undefined;
       onRefused?.();
@@ -230,6 +250,7 @@ export class TextBinding {
     }
     // The copy does not report an edit that changes nothing.
     if (this.onOwnEdit === onRecorded) this.follow([]);
+    this.input.proceed();
   }
 }
 

@@ -42,6 +42,15 @@ export interface Outcome {
   rejected?: {rejection: Rejection, edits: Array<{n: number, operations: AppliedOperation[]}>};
   /** How the shown value of a document has changed. */
   steps?: Patch;
+  corrections?: Correction[];
+}
+
+/** A change of a shown document that no other author has made: rejected edits are undone, or marked ones appear. */
+export interface Correction {
+  lastEdit: number;
+  isUndo: boolean;
+  before: Maybe;
+  after: Maybe;
 }
 
 /** An edit that the copy has recorded. */
@@ -188,6 +197,11 @@ export class CopyState {
     return this.commit(draft, applyPatch(draft.began, steps) as Json, now, steps);
   }
 
+  /** Keeps the next edit from joining a refused run. */
+  endRun(): void {
+    this.latestRun.end();
+  }
+
   /** Like `commit`, for an append. The path must have a string, or room for one. */
   commitAppend({path, pattern, text, newRun}: Append, now: number): Committed|undefined {
     if (newRun) {
@@ -243,6 +257,7 @@ export class CopyState {
       decidedCount: outcomes.reduce((sum, each) => sum + each.decidedCount, 0),
       rejected: outcomes.find(each => each.rejected)?.rejected,
       steps: this.kind === "document" ? outcomes.flatMap(each => each.steps ?? []) : undefined,
+      corrections: outcomes.flatMap(each => each.corrections ?? []),
     };
   }
 
@@ -294,11 +309,21 @@ export class CopyState {
     const hasCollided = edits.previews.count < previewCount;
     const undoing = inverseOf(previewsOf([...taken.filter(isRejected), ...marked]));
     const released = [...taken, ...marked].flatMap(edit => edit.preview || edit.followsRejected ? [] : edit.paths);
+    const shown = this.view.visible;
     const steps = this.view.showUpdate(this.confirmed, moved, {undoing, released, hasCollided});
     this.size.noteChange(steps);
     this.runEnd.noteUpdate(steps);
     this.appendEnds.noteUpdate(steps);
-    return {...outcome, steps};
+    return {...outcome, steps, corrections: this.correctionsOf(shown, taken, rejected && undoing)};
+  }
+
+  /** @param undoing Takes back the previews, if edits were rejected. */
+  private correctionsOf(before: Maybe, taken: PendingEdit[], undoing: Patch|undefined): Correction[] {
+    const lastEdit = taken.at(-1)?.n ?? 0;
+    const undone = undoing?.length ? tryPatch(before, undoing) : undefined;
+    if (undone) return [{lastEdit, isUndo: true, before, after: undone.value}];
+    const hasMarked = !undoing && taken.some(edit => edit.followsRejected);
+    return hasMarked ? [{lastEdit, isUndo: false, before, after: this.view.visible}] : [];
   }
 
   private describeRejected(rejection: Rejection): Outcome["rejected"] {
