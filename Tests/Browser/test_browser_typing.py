@@ -329,3 +329,30 @@ class BoundFieldTests(TypingTestCase):
         self.types("ab")
         self.assertEqual(self.shown(), "> (ab|)")
         self.assertEqual([self.evaluate("return other.value;"), self.stored()], ["> (ab)"] * 2)
+
+
+class DeletedSentenceTests(TypingTestCase):
+    def test_the_caret_stays_after_a_typed_space_whose_sentence_another_author_deletes(self) -> None:
+        text = "One is first. Two is next. Three is last."
+        self.start({"text": text})
+        self.open_page()
+        self.evaluate("window.unheld = fetch;")
+        for caret, keys in itertools.product([17, 18, 26], [" ", "so "]):
+            with self.subTest(caret=caret, keys=keys):
+                self.agent_writes(text)
+                self.evaluate("window.fetch = unheld;" + HOLD_EDITS)
+                self.select(caret)
+                self.types(keys)
+                self.agent.update("doc", lambda _: {"text": text.replace("Two is next. ", "")})
+                eventually(lambda: "Two" not in self.evaluate("return copy.unsentEdits.confirmed.text;"))
+                self.evaluate("release();" + CATCH_UP)
+                self.assertEqual(self.shown(), f"One is first. {keys}|Three is last.")
+
+    def test_the_caret_passes_no_space_that_the_user_has_not_typed(self) -> None:
+        self.start({"text": "One. Two is next. Three."})
+        self.open_page()
+        self.select(8)
+        self.types(" ")
+        self.select(12)
+        self.agent_writes("One.  Three.")
+        self.assertEqual(self.shown(), "One. | Three.")

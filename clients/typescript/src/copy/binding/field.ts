@@ -1,6 +1,6 @@
 import {applySplices, Splice, spliceBetween, Splices} from "../values/splices.js";
 import {splitsPair} from "../values/offsets.js";
-import {findSplices, movePosition} from "./text-changes.js";
+import {findSplices, movePosition, slipOfCaret} from "./text-changes.js";
 
 /** An `HTMLTextAreaElement` or an `HTMLInputElement`. A program for Node can compile without those types. */
 export interface TextField {
@@ -66,17 +66,21 @@ export function spliceOfInput(before: string, after: string, selected: Selection
 /**
  * Makes a field show `text`, and keeps its selection and its scroll position.
  * @param changes The known changes that lead there. They are checked, because a script can also set the field's value.
+ * @param typed The spaces and signs that the user has just typed before the caret.
  */
-export function showText(field: HTMLTextAreaElement, text: string, changes: readonly Splices[]): void {
+export function showText(field: HTMLTextAreaElement, text: string, changes: readonly Splices[], typed = ""): void {
   const {value, selectionDirection, scrollTop, scrollLeft} = field;
   if (changes.length === 0 && value === text) return;
   let {start, end} = selectionOf(field);
+  let typedStart = end - typed.length;
   for (const splices of changes.reduce(applySplices, value) === text ? changes : [findSplices(value, text)]) {
     // An insertion at either end of a selection stays outside it.
     const side = start < end ? "after" : "before";
     end = movePosition(end, splices, "before");
     start = Math.min(end, movePosition(start, splices, side));
+    typedStart = Math.min(end, movePosition(typedStart, splices, "after"));
   }
+  if (start === end) start = end += slipOfCaret(text, end, typed, end - typedStart);
   const splice = spliceBetween(value, text);
   if (value !== text) field.setRangeText(splice.text, splice.start, splice.end);
   if (field.selectionStart !== start || field.selectionEnd !== end || field.selectionDirection !== selectionDirection) {

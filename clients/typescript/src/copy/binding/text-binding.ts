@@ -15,6 +15,11 @@ const MAX_UNSHOWN_CHANGES = 1000;
 /** Adjacent inputs of one of these types are undone together. */
 const GROUPED_INPUTS = ["insertText", "deleteContentBackward", "deleteContentForward"];
 const HISTORY_INPUTS = new Map<string, Direction>([["historyUndo", "undo"], ["historyRedo", "redo"]]);
+const MAX_TYPED_SIGNS = 64;
+const NOTHING_TYPED = {
+  signs: "",
+  caret: 0
+};
 
 const boundFields = new WeakSet<TextField>();
 
@@ -32,6 +37,8 @@ export class TextBinding {
   private displayed = "";
   /** Leads from `displayed` to `text`. Changes wait for the next frame, or for the end of an IME composition. */
   private unshown: Splices[] = [];
+  /** The spaces and signs at the end of the user's latest typing, and the caret after them in `displayed`. */
+  private typed = NOTHING_TYPED;
   private cancelRender: (() => void)|undefined;
   private isComposing = false;
   private selectedBeforeInput: Selection|undefined;
@@ -100,6 +107,8 @@ export class TextBinding {
         this.history.noteForeign(splices);
         this.unshown.push(splices);
       }
+      // The program's own steps are exact.
+      if (source === "program") this.typed = NOTHING_TYPED;
       if (this.unshown.length > MAX_UNSHOWN_CHANGES) this.render();
       // A composition keeps the field from rendering.
       if (this.unshown.length > MAX_UNSHOWN_CHANGES) this.unshown = [findSplices(this.displayed, this.text)];
@@ -131,7 +140,10 @@ export class TextBinding {
     this.cancelRender?.();
     this.cancelRender = undefined;
     if (this.isComposing) return;
-    showText(this.field, this.text, this.unshown);
+    const {field, typed} = this;
+    const signs = field.selectionStart === typed.caret ? typed.signs : "";
+    showText(field, this.text, this.unshown, signs);
+    this.typed = this.text.endsWith(signs, field.selectionEnd) ? {signs, caret: field.selectionEnd} : NOTHING_TYPED;
     this.displayed = this.text;
     this.unshown = [];
   }
@@ -205,7 +217,10 @@ export class TextBinding {
     const {displayed, selectedBeforeInput, field: {value, selectionEnd}} = this;
     this.selectedBeforeInput = undefined;
     if (value === displayed) return this.render();
-    let splices: Splices = [spliceOfInput(displayed, value, selectedBeforeInput, selectionEnd)];
+    const input = spliceOfInput(displayed, value, selectedBeforeInput, selectionEnd);
+    const run = (input.start === this.typed.caret ? this.typed.signs : "") + input.text;
+    this.typed = NOTHING_TYPED;
+    let splices: Splices = [input];
     this.unshown = this.unshown.map(foreign => {
       [splices, foreign] = moveChanges(splices, foreign);
       return foreign;
@@ -213,7 +228,11 @@ export class TextBinding {
     const {text} = this;
     const kind = GROUPED_INPUTS.includes(inputType) ? inputType : undefined;
     const undoInField = () => this.unshown.push(invert(text, splices));
-    this.edit(splices, () => this.history.noteInput(text, splices, kind), undoInField);
+    const noteInput = () => {
+      this.history.noteInput(text, splices, kind);
+      this.typed = {signs: run.slice(-MAX_TYPED_SIGNS).replace(/^[^]*[A-Za-z0-9]/, ""), caret: selectionEnd};
+    };
+    this.edit(splices, noteInput, undoInField);
   }
 
   /** Undoes or redoes the user's input. */
@@ -226,6 +245,7 @@ export class TextBinding {
     const last = splices?.at(-1);
     if (!splices || !last || field.readOnly) return;
     this.edit(splices, () => {
+      this.typed = NOTHING_TYPED;
       this.history.noteApplied(direction, text);
       this.render();
       const caret = movePosition(last.end, splices, "after");

@@ -16,6 +16,19 @@ export function movePosition(position: number, splices: Splices, side: Side): nu
 }
 
 /**
+ * How far a caret must advance to stay behind the spaces and signs that the user has typed. If another author removes
+ * the words around them, the hub keeps them, but its comparison can pair them with equal characters before them.
+ *
+ * @param typed The spaces and signs that were directly before the caret.
+ * @param kept How many of them the change claims to keep.
+ */
+export function slipOfCaret(text: string, caret: number, typed: string, kept: number): number {
+  let slip = Math.max(0, typed.length - kept);
+  while (slip > 0 && !text.startsWith(typed.slice(-slip), caret)) slip--;
+  return slip;
+}
+
+/**
  * Moves two changes of one text past each other, so that each applies after the other. Neither removes what the other
  * inserts. At the same place, `first` inserts first.
  */
