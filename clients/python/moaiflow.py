@@ -2632,7 +2632,8 @@ _FEW_ITEMS = 128
 
 def _copy_list(items: list[JSON]) -> _FrozenList:
     """Change the copy only with `_splice_list`, and only until other code can see it."""
-    copy = _FrozenList(items)
+    # Python copies a subclass item by item, which takes longer than two copies of a plain list.
+    copy = _FrozenList(list.copy(items))
     if (ids := _item_ids(items)) is not None:
         copy._ids = ids[:]
     return copy
@@ -6930,7 +6931,20 @@ def _is_insertion(patch: list[_Step]) -> bool:
 
 
 def _with_previews(value: JSON, edits: Sequence[_PendingEdit]) -> JSON:
-    return _patched(value, [step for edit in edits for step in edit.preview or ()])
+    """Joins consecutive insertions into a list, so that they change it only once."""
+    steps: list[_Step] = []
+    joined: _Step | None = None
+    for preview in filter(None, (edit.preview for edit in edits)):
+        step = preview[0]
+        if not _is_insertion(preview):
+            joined = None
+            steps += preview
+        elif joined and (step["path"], step["index"]) == (joined["path"], joined["index"] + len(joined["new"])):
+            joined["new"] += step["new"]
+        else:
+            joined = step | {"new": list(step["new"])}
+            steps.append(joined)
+    return _patched(value, steps)
 
 
 # _text_runs.py: Where a copy is typing and appending (docs/internals/CopyProtocol.md, "Runs" and "Typing").
@@ -11222,7 +11236,7 @@ _FROZEN_TYPES = (_FrozenDict, _FrozenList)
 def _thaw(value: JSON) -> JSON:
     if type(value) not in _FROZEN_TYPES:
         return value
-    thawed: JSON = _ThawedDict(value) if type(value) is _FrozenDict else _ThawedList(value)
+    thawed: JSON = _ThawedDict(value) if type(value) is _FrozenDict else _ThawedList(list.copy(value))
     thawed._origin = value
     return thawed
 

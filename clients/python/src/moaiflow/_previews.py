@@ -221,4 +221,17 @@ def _is_insertion(patch: list[_Step]) -> bool:
 
 
 def _with_previews(value: JSON, edits: Sequence[_PendingEdit]) -> JSON:
-    return _patched(value, [step for edit in edits for step in edit.preview or ()])
+    """Joins consecutive insertions into a list, so that they change it only once."""
+    steps: list[_Step] = []
+    joined: _Step | None = None
+    for preview in filter(None, (edit.preview for edit in edits)):
+        step = preview[0]
+        if not _is_insertion(preview):
+            joined = None
+            steps += preview
+        elif joined and (step["path"], step["index"]) == (joined["path"], joined["index"] + len(joined["new"])):
+            joined["new"] += step["new"]
+        else:
+            joined = step | {"new": list(step["new"])}
+            steps.append(joined)
+    return _patched(value, steps)

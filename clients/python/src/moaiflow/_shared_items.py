@@ -18,7 +18,8 @@ _FEW_ITEMS = 128
 
 def _copy_list(items: list[JSON]) -> _FrozenList:
     """Change the copy only with `_splice_list`, and only until other code can see it."""
-    copy = _FrozenList(items)
+    # Python copies a subclass item by item, which takes longer than two copies of a plain list.
+    copy = _FrozenList(list.copy(items))
     if (ids := _item_ids(items)) is not None:
         copy._ids = ids[:]
     return copy

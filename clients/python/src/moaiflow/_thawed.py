@@ -18,7 +18,7 @@ _FROZEN_TYPES = (_FrozenDict, _FrozenList)
 def _thaw(value: JSON) -> JSON:
     if type(value) not in _FROZEN_TYPES:
         return value
-    thawed: JSON = _ThawedDict(value) if type(value) is _FrozenDict else _ThawedList(value)
+    thawed: JSON = _ThawedDict(value) if type(value) is _FrozenDict else _ThawedList(list.copy(value))
     thawed._origin = value
     return thawed
 
