@@ -71,6 +71,7 @@ import time
 import traceback
 import types
 import typing
+import unicodedata
 import urllib.parse
 import uuid
 import weakref
@@ -2811,6 +2812,44 @@ def _line_step(text: bytearray, step: dict[str, JSON]) -> dict[str, JSON]:
     return {"path": step["path"], "line": text.count(b"\n", 0, line_start) + 1, "old": old, "new": new}
 
 
+# _words.py: Words in a typed text (docs/internals/CopyProtocol.md, "Comparing texts").
+
+_SCRIPTS_WITHOUT_SPACES = re.compile(
+    r"[\u0e00-\u109f\u1780-\u17ff\u1950-\u1b7f\u2e80-\u312f\u3190-\ua4cf\ua980-\uaadf\uf900-\ufaff\uff66-\uff9f"
+    r"\U0001aff0-\U0001b2ff\U00020000-\U0003ffff]")
+_NUMBER_SEPARATOR = re.compile(r"(?<=[0-9])[.,](?=[0-9])")
+# Before a joiner, a skin tone or a tag, after a joiner, or between two regional indicators.
+_INSIDE_EMOJI = re.compile(
+    r"[\u200d\U0001f3fb-\U0001f3ff\U000e0020-\U000e007f]|(?<=\u200d)|(?<=[\U0001f1e6-\U0001f1ff])[\U0001f1e6-\U0001f1ff]")
+
+
+def _word_start(text: str, index: int, limit: int) -> int:
+    """The start of the word, number or grapheme that reaches up to an index."""
+    while index > limit and (_is_in_word(text, index - 1) or _splits_grapheme(text, index)):
+        index -= 1
+    return index
+
+
+def _word_end(text: str, index: int, limit: int) -> int:
+    """The end of the word, number or grapheme that goes on at an index."""
+    while index < limit and (_is_in_word(text, index) or _splits_grapheme(text, index)):
+        index += 1
+    return index
+
+
+def _is_in_word(text: str, index: int) -> bool:
+    category = unicodedata.category(text[index])
+    if category[0] in "LM" or category == "Nd":
+        return not _SCRIPTS_WITHOUT_SPACES.match(text, index)
+    return bool(_NUMBER_SEPARATOR.match(text, index))
+
+
+def _splits_grapheme(text: str, index: int) -> bool:
+    if not 0 < index < len(text):
+        return False
+    return unicodedata.category(text[index])[0] == "M" or bool(_INSIDE_EMOJI.match(text, index))
+
+
 # _text_diff.py: Finds the steps between two texts (docs/internals/CopyProtocol.md, "Comparing texts").
 
 _MAX_TEXT_STEPS = 1000
@@ -2905,8 +2944,8 @@ def _with_whole_words(text: str, splices: list[_Splice]) -> Iterator[_Splice]:
     end = 0
     for splice, limit in zip(splices, [*(each.start for each in splices[1:]), len(text)], strict=True):
         if splice.is_of_tokens and splice.old and splice.new:
-            head = _last_word(text[end:splice.start])
-            tail = _first_word(text[splice.end:limit])
+            head = text[_word_start(text, splice.start, end):splice.start]
+            tail = text[splice.end:_word_end(text, splice.end, limit)]
             splice = _Splice(splice.start - len(head), head + splice.old + tail, head + splice.new + tail)
         end = splice.end
         yield splice
