@@ -254,6 +254,8 @@ bench-copies: setup ## compare synchronized copies with pycrdt-websocket
 	@Tools/build --configuration release --product moai-flow
 	PYTHONPATH=clients/python/src:Tools/peers .build-python/bin/python -B Tools/bench/copies .build/release/moai-flow
 	PYTHONPATH=clients/python/src .build-python/bin/python -B Tools/bench/copy-appends .build/release/moai-flow
+	@Tools/typescript build
+	PYTHONPATH=clients/python/src .build-python/bin/python -B Tools/bench/copy-bursts .build/release/moai-flow
 
 .PHONY: bench-streams
 bench-streams: setup ## compare streaming tokens into a copy with pycrdt-websocket
