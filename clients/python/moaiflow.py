@@ -836,6 +836,7 @@ class Proposal(_ProposalBase, total=False):
     decided_at: str
     decided_revision: int
     equivocations: list[dict[str, Any]]
+    erased: bool
     f: int
     fallback: Strategy
     keys: list[KeyOutcome]
@@ -872,6 +873,7 @@ class ProposalSummary(_ProposalSummaryBase, total=False):
     applied: bool
     decided_at: str
     decided_revision: int
+    erased: bool
     f: int
     fallback: Strategy
     keys: list[KeyOutcome]

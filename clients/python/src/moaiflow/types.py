@@ -721,6 +721,7 @@ class Proposal(_ProposalBase, total=False):
     decided_at: str
     decided_revision: int
     equivocations: list[dict[str, Any]]
+    erased: bool
     f: int
     fallback: Strategy
     keys: list[KeyOutcome]
@@ -757,6 +758,7 @@ class ProposalSummary(_ProposalSummaryBase, total=False):
     applied: bool
     decided_at: str
     decided_revision: int
+    erased: bool
     f: int
     fallback: Strategy
     keys: list[KeyOutcome]
