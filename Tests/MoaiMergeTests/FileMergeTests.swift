@@ -26,6 +26,25 @@ import Testing
     #expect(outcome.combined.isEmpty == (key == key.lowercased()))
   }
 
+  @Test("distant lines of a long block merge, although another block starts with the same line")
+  func longBlocks() {
+    func file(commenting numbers: Set<Int>) -> StateValue {
+      let blocks = ["has", "clear"].map { verb in
+        let methods = (0..<400).map { number in
+          let comment = verb == "has" && numbers.contains(number) ? "  // Note \(number).\n" : ""
+          return
+            "  // Option \(number) of the shop.\n\(comment)  //\n  // See section \(number) of the guide for owners.\n"
+            + "  fn \(verb)_\(number)(&self) -> bool {\n    self.flags.\(verb)(\(number))\n  }\n\n"
+        }
+        return "impl Shop {\n" + methods.joined() + "}\n\n"
+      }
+      return StateValue(blocks.joined())
+    }
+    let outcome = DocumentMerge()
+      .merge(base: file(commenting: []), stored: file(commenting: [1]), written: file(commenting: [399]), format: .code)
+    #expect(outcome.conflicts.isEmpty && outcome.value == file(commenting: [1, 399]))
+  }
+
   @Test("the markers in a JSON file hold only the conflict")
   func json() {
     let merged = merging(

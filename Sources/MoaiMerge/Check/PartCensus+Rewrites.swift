@@ -3,6 +3,8 @@
 extension PartCensus {
   /// How many levels of rewritten parts inside one another are followed.
   private static let roundLimit = 4
+  /// Beyond this many missing parts, a search leaves out those that only miss their parent.
+  private static let fullSearchLimit = 256
 
   /// Identifies contested parts with their rewrites. Returns false if that exceeded the budget.
   mutating func findRewrites(using words: OutlineWords) -> Bool {
@@ -133,9 +135,14 @@ extension PartCensus {
     let base = self[.base].parts
     let isGone = { count(identity(of: $0, in: .base), in: version) == 0 }
     let wanted = Set(contested.filter(isGone))
-    let added = wanted.isEmpty ? [] : version == .result ? unwrittenParts() : newParts(in: version)
+    var added = wanted.isEmpty ? [] : version == .result ? unwrittenParts() : newParts(in: version)
     guard !added.isEmpty else { return [] }
-    let gone = base.indices.filter(isGone)
+    var gone = base.indices.filter(isGone)
+    // One edit gives a new identity to all repeated lines of a long block. They return once the block is identified.
+    if gone.count > PartCensus.fullSearchLimit {
+      gone.removeAll { !wanted.contains($0) && !isUnique($0) && isGone(parent(of: $0, in: .base)) }
+      added.removeAll { hasOldName($0, in: version) && isNew(parent(of: $0, in: version), in: version) }
+    }
     var rewritten: [Int] = []
     for kind in Outline.Part.Kind.allCases where wanted.contains(where: { base[$0].kind == kind }) {
       let old = gone.filter { base[$0].kind == kind }

@@ -77,6 +77,9 @@ struct PartCensus {
   /// Whether a part of the base has its identity anywhere in the text.
   func isUnique(_ part: Int) -> Bool { self[.base].parts[part].kind != .entry && isUniqueLabel[labels[0][part]] }
 
+  /// Whether the base has a part's name, wherever that is.
+  func hasOldName(_ part: Int, in version: Version) -> Bool { isOldLabel[labels[version.rawValue][part]] }
+
   /// Counts again, with rewritten parts under the identities of their originals.
   mutating func identify(_ found: [Int: Int]) {
     rewrites.merge(found) { first, _ in first }

@@ -20,6 +20,7 @@ extension TextCheck {
         checkNeighbours(of: insertion, in: side)
         // A changelog's new entry rightly stays above a release that was cut meanwhile.
         if options.trust != .intent { checkPredecessor(of: insertion, in: side) }
+        if options.format == .yaml { checkConvertedPredecessor(of: insertion, in: side) }
         if isOnlyInsertion(insertion, in: side), let first = insertion.parts.first, let last = insertion.parts.last {
           checkWhole(first..<census[side].parts[last].end, in: side, needsNewLines: true)
         }
@@ -155,6 +156,17 @@ extension TextCheck {
       case let parent = census.parent(of: predecessor, in: .result), parent > own, census.isNew(parent, in: .result)
     else { return }
     noteGuess(.parentChanged, at: own, related: [census.identity(of: parent, in: .result)])
+  }
+
+  /// Lists an insertion that precedes what may be the item which it followed, now turned into a mapping or a scalar.
+  private mutating func checkConvertedPredecessor(of insertion: Insertion, in side: Version) {
+    guard let before = insertion.before, case let old = census.identity(of: before, in: side),
+      census.count(old, in: .base) > 0, census.count(old, in: .result) == 0, let last = insertion.parts.last,
+      let own = census.only(census.identity(of: last, in: side), in: .result),
+      let next = census.sibling(after: own, in: .result), census.isNew(next, in: .result),
+      Set([census[side].parts[before].kind, census[.result].parts[next].kind]) == [.item, .record]
+    else { return }
+    noteGuess(.bothChanged, at: own, related: [old, census.identity(of: next, in: .result)])
   }
 
   /// Whether a new line of plain text may be an entry beside its paragraph, instead of a part of it.

@@ -3,7 +3,29 @@ import MoaiCRDT
 extension Merger {
   mutating func mergeLists(_ base: [StateValue], _ stored: [StateValue], _ written: [StateValue]) -> [StateValue] {
     if let merged = mergeByID(base, stored, written) { return merged }
-    var lists = Sides(base: base, stored: stored, written: written)
+    let lists = Sides(base: base, stored: stored, written: written)
+    let refusals = refusalCount
+    let merged = mergeWithoutIDs(lists)
+    guard refusalCount == refusals, losesID(of: lists, in: merged) else { return merged }
+    if refusesGuesses { return refuse(lists, .changed) }
+    noteGuess(.bothChanged, value: .array(merged))
+    return merged
+  }
+
+  /// Whether both sides have kept an ID that the result lacks. Each may have meant to remove one duplicate.
+  private func losesID(of lists: Sides<[StateValue]>, in merged: [StateValue]) -> Bool {
+    guard merged.count < min(lists.stored.count, lists.written.count) else { return false }
+    let ids = [lists.stored, lists.written, merged].map { items in
+      Set(items.lazy.compactMap { [field = rule.itemField] in $0.objectValue?[field] })
+    }
+    return !ids[0].intersection(ids[1]).isSubset(of: ids[2])
+  }
+
+  private mutating func mergeWithoutIDs(_ versions: Sides<[StateValue]>) -> [StateValue] {
+    var lists = versions
+    let base = lists.base
+    let stored = lists.stored
+    let written = lists.written
     if repeatsKey(lists) { return refuse(lists, .changed) }
     guard budget.spend(MergeBudget.Cost.list) else { return refuse(lists, .tooComplex) }
     if let merged = mergeSlots(lists) { return merged }
