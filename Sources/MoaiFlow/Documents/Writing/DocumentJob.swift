@@ -33,6 +33,8 @@ struct DocumentJob: Sendable {
     /// The kept write that a conflict of this edit replaces, because the edit includes it.
     let supersedes: Revision?
     let dependence: EditDependence
+    /// The most bytes that the edited value has, if its steps are valid. The value itself then needs no check.
+    let sizeBound: Int?
   }
 
   /// The writes and checks, in the order of the request.
@@ -87,6 +89,11 @@ struct DocumentJob: Sendable {
     stamp.ghosts = run.dependence.update(ifRefusedFor: cause)
     return stamp
   }
+
+  private var sizeBound: Int? { if case .copyEdit(let run) = origin { run.sizeBound } else { nil } }
+
+  /// The bytes of one of the job's writes, for ``MergeLane``. A copy's edit needs no walk over its value.
+  func size(of write: DocumentWrite) -> Int { sizeBound ?? write.size }
 
   /// The parts of a copy's edit that may depend on a refused one.
   var guessedParts: [DocumentPath] { if case .copyEdit(let run) = origin { run.dependence.guesses } else { [] } }
@@ -148,6 +155,7 @@ struct DocumentJob: Sendable {
       guard write.type == nil || write.type == .map || write.type == .register else {
         throw .invalid(field: "\(field(of: index))/crdt_type", "a document must be a map or a register")
       }
+      if sizeBound ?? .max <= valueBytes { continue }
       try document.check(field: field(of: index), valueBytes: valueBytes)
     }
   }

@@ -48,7 +48,7 @@ struct DocumentPlanner: Sendable {
       }
       let stored = versions.currentValue()
       let base = try await base(of: document, versions, stored: stored)
-      let bytes = max(versions.snapshot.size, document.size)
+      let bytes = max(versions.snapshot.size, job.size(of: document))
       func evaluate(seeing sight: DocumentSight) async throws(SwarmError) -> DocumentEvaluation {
         try await MergeLane.run(for: versions.epoch, bytes: bytes) {
           [job, rules = versions.snapshot.rules, schema = versions.snapshot.schema] () throws(SwarmError) in

@@ -19,7 +19,7 @@ extension Swarm {
     _ job: DocumentJob, for request: Request, id: CommandID, readsBack: Bool
   ) async throws(SwarmError) -> Aftermath {
     let valueBytes = await writtenValueBytes
-    let bytes = job.writes.reduce(0) { $0 + ($1.document?.size ?? 0) }
+    let bytes = job.writes.reduce(0) { $0 + ($1.document.map(job.size) ?? 0) }
     let command = try await MergeLane.run(for: epoch, bytes: bytes) { () throws(SwarmError) in
       try job.check(valueBytes: valueBytes)
       return SubmittedCommand(request: request, id: id, hash: request.hash())

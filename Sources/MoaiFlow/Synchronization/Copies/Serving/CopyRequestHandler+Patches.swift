@@ -17,10 +17,13 @@ extension CopyRequestHandler {
   func merge(_ request: CopyEdits) async throws(SwarmError) {
     guard request.edits.last?.number ?? 0 > record.decided else { return }
     var value: StateValue?
-    if let base = request.base { value = try await swarm.value(of: record.key, at: base, for: copy) }
+    var knownSize: Int?
+    if let base = request.base { (value, knownSize) = try await swarm.value(of: record.key, at: base, for: copy) }
+    let size = knownSize ?? value?.encodedSize ?? 0
+    let sizeBound = request.growthBound.map { size + $0 }
     try await checkPreviews(of: request, on: value)
     var ghosts = ghosts
-    var applier = StepApplier(valueBytes: (value?.encodedSize ?? 0) + request.leadingBytes)
+    var applier = StepApplier(valueBytes: size + request.leadingBytes)
     var rest = request.edits[...]
     var longest = startsAfterRefusal ? 1 : rest.count
     var base = request.base.map { RunBase(revision: $0.revision) }
@@ -47,13 +50,15 @@ extension CopyRequestHandler {
       // A `from` comes from a comparison, so it cannot place typing in a text that it changes.
       if isDecided || run.firstEdit.from.contains(where: { editedTexts.contains($0.path) }) { base = nil }
       base?.missed.insert(contentsOf: run.firstEdit.from.reversed().map(\.inverse), at: 0)
-      switch isDecided ? nil : try await merge(run, from: seen, at: base, to: written, ghosts: &ghosts) {
+      switch isDecided
+        ? nil : try await merge(run, from: seen, at: base, to: written, within: sizeBound, ghosts: &ghosts)
+      {
       case .stopped?: return
       case .full(let error)?:
         guard let longer = run.shrunk(by: rest.dropFirst(run.numbers.count)),
           let smaller = try? applier.apply(longer.steps, to: seen)
         else { throw error }
-        switch try await merge(longer, from: seen, at: base, to: smaller, ghosts: &ghosts) {
+        switch try await merge(longer, from: seen, at: base, to: smaller, within: sizeBound, ghosts: &ghosts) {
         case .applied, .stopped: return
         case .split, .full: throw error
         }
@@ -82,7 +87,8 @@ extension CopyRequestHandler {
   }
 
   private func merge(
-    _ run: EditRun, from seen: StateValue?, at base: RunBase?, to written: StateValue?, ghosts: inout Ghosts
+    _ run: EditRun, from seen: StateValue?, at base: RunBase?, to written: StateValue?, within sizeBound: Int?,
+    ghosts: inout Ghosts
   )
     async throws(SwarmError) -> Progress
   {
@@ -113,7 +119,8 @@ extension CopyRequestHandler {
         base = nil
       }
       let edit = DocumentJob.CopyRun(
-        stamp: stamp, sight: sight, steps: run.steps, base: base, supersedes: supersedes, dependence: dependence)
+        stamp: stamp, sight: sight, steps: run.steps, base: base, supersedes: supersedes, dependence: dependence,
+        sizeBound: sizeBound)
       let write = DocumentWrite(.value(written), merge: merge, isKept: dependence.isWorthKeeping)
       let job = DocumentJob(
         writes: [WriteRequest(record.key, document: write)], command: nil,
@@ -203,6 +210,20 @@ extension DocumentChange {
 }
 
 extension CopyEdits {
+  /// The most bytes that the edits can add to a value. Nil if a step adds something that no document can have.
+  fileprivate var growthBound: Int? {
+    var bytes = 0
+    for case .patch(let patch) in edits.map(\.content) {
+      for step in patch.from + patch.steps {
+        guard let new = step.new else { continue }
+        guard (try? new.checkAsDocument(field: "", below: step.path.segments.count)) != nil else { return nil }
+        // A new field also has its name, a colon and a comma.
+        bytes += new.encodedSize + (step.path.segments.last.map { StateValue.string($0).encodedSize } ?? 0) + 2
+      }
+    }
+    return bytes
+  }
+
   /// The size of what the first edit puts into the value. Without a base, that is the whole value.
   fileprivate var leadingBytes: Int {
     guard base == nil, case .patch(let patch)? = edits.first?.content else { return 0 }

@@ -42,13 +42,17 @@ extension Swarm {
     }
   }
 
-  /// The key's value at a copy's position.
-  func value(of key: StateKey, at base: Cursor, for copy: ReplicaID) async throws(SwarmError) -> StateValue? {
+  /// The key's value at a copy's position, and its size if that is known without measuring it.
+  func value(of key: StateKey, at base: Cursor, for copy: ReplicaID) async throws(SwarmError) -> (
+    value: StateValue?, size: Int?
+  ) {
     if base.epoch == epoch, base.revision > machine.core.revision {
       _ = try await catchesUp(after: machine.core.revision)
     }
     guard base.epoch == epoch, base.revision <= machine.core.revision else { throw .refused(.copy(.staleBase(copy))) }
-    do { return try await versionsWithoutReplay(of: machine.snapshot(of: key)).value(at: base.revision) } catch {
+    let snapshot = machine.snapshot(of: key)
+    let size = base.revision >= snapshot.unchangedSince ? snapshot.size : nil
+    do { return (try await versionsWithoutReplay(of: snapshot).value(at: base.revision), size) } catch {
       guard case .trimmed = error else { throw error }
       throw .refused(.copy(.staleBase(copy)))
     }
