@@ -26,7 +26,7 @@ struct OfflineBench {
       "properties": ["budget": ["$ref": "#/$defs/Money"], "quotas": ["additionalProperties": ["default": 100]]],
       "$defs": ["Money": ["anyOf": [["minimum": 0]]]],
     ])
-    let policy = KeyPolicy(pattern: try GlobPattern("*"), merge: rules, schema: schema)
+    let policy = KeyPolicy(pattern: GlobPattern("*"), merge: rules, schema: schema)
     try await doc.swarm.replaceSettings(SwarmSettings(policies: [policy]))
     field = try await ScriptedCopy("field", in: doc.swarm)
   }

@@ -74,7 +74,7 @@ import Testing
     let state = try await SwarmBench().open().join(as: "ann").state
     let team = try await state.shared("doc", initial: Team())
     func twins(_ first: StateValue, _ second: StateValue) throws -> StateValue {
-      .object(try StateObject([("caf\u{E9}", first), ("cafe\u{301}", second)]))
+      .object(try StateObject([StateObject.Field("caf\u{E9}", first), StateObject.Field("cafe\u{301}", second)]))
     }
     try await state.put(twins(1, 2), field: "visits", in: "doc")
     try await state.put(twins("a", "b"), field: "names", in: "doc")
