@@ -2,9 +2,11 @@
 
 import contextlib
 
+import moaiflow
 import pytest
 from moaiflow import EditRejected, Hub
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
+from offline_sessions import play
 from real_hub import RealHub
 
 pytestmark = [pytest.mark.skipif(not PROGRAM, reason="SKIPPED: there is no nats-server"), pytest.mark.real_time]
@@ -40,3 +42,12 @@ def test_offline_edits_meet_a_new_schema_and_a_vote_at_another_hub(monkeypatch, 
                     copy.flush()
                 assert copy.value == bob.state.value("bill") == {"sum": 1, "payee": "B", "log": "before after"}
                 assert len(copy.refused_edits) == 1
+
+
+def test_offline_sessions_store_nothing_wrong_at_another_hub(monkeypatch, tmp_path):
+    for name, value in ENVIRONMENT.items():
+        monkeypatch.setenv(name, value)
+    with contextlib.ExitStack() as stack:
+        servers = stack.enter_context(contextlib.closing(Servers()))
+        hubs = [stack.enter_context(contextlib.closing(RealHub("--engine", servers.url))) for _ in range(2)]
+        play(moaiflow, tmp_path, hubs, range(40, 52))

@@ -1,0 +1,27 @@
+"""Rules 5.12 to 5.14: an offline edit applies to what its author saw, or not at all."""
+
+import contextlib
+
+import moaiflow
+import pytest
+from offline_sessions import play
+from real_hub import RealHub
+from releases import import_python_client
+from test_hub_protected_data import run
+
+
+@pytest.mark.parametrize("is_trimmed", [False, True])
+@pytest.mark.parametrize("release", [None, "de6dcbf1"])
+def test_sessions_store_nothing_wrong_after_a_crash(tmp_path, release, is_trimmed):
+    client = import_python_client(release) if release else moaiflow
+    with contextlib.closing(RealHub()) as hub:
+
+        def crash():
+            if is_trimmed:
+                run("swarms", "trim", "default", "--yes", "--data", hub.data)
+            hub.kill()
+            hub.start()
+
+        play(client, tmp_path, [hub], range(20 * is_trimmed, 20 * is_trimmed + 20), crash)
+        hub.kill()
+        run("check", "--data", hub.data)

@@ -1,0 +1,93 @@
+"""Seeded offline sessions that clash with another agent on purpose (rules 5.12 to 5.14)."""
+
+import contextlib
+import random
+import socket
+
+POLICY = {
+    "pattern": "site-*",
+    "merge": {"/budget": "sum", "/tokens": "sum", "/items/*/note": "text", "/lead/note": "text", "/lead": {"key": "id"}},
+    "schema": {"properties": {"budget": {"minimum": 0}}},
+}
+
+
+def record(name, by):
+    return {"id": name, "by": by, "note": "", "rating": 0}
+
+
+def document(title):
+    return {"title": title, "budget": 100, "tokens": 0, "lead": record("ann", ""), "items": [record("old", "")]}
+
+
+class Session:
+    """The agent `field` edits in several openings of a store. Only its tokens and its ratings of "old" may arrive."""
+
+    def __init__(self, client, seed, folder):
+        self.client = client
+        self.random = random.Random(seed)
+        self.key = f"site-{seed}"
+        self.store = folder / self.key
+        self.is_recreated = seed % 5 == 0
+        self.expected = document("school" if self.is_recreated else "mill")
+
+    def open(self, url):
+        return self.client.Hub(url).swarm().join("field").state.copy(self.key, store=self.store)
+
+    def edit_offline(self, url, office):
+        office.merge(self.key, document("mill"))
+        self.open(url).close()
+        with socket.socket() as silent:
+            silent.bind(("127.0.0.1", 0))
+            for _ in range(self.random.randint(1, 3)):
+                with self.open(f"http://127.0.0.1:{silent.getsockname()[1]}") as copy:
+                    for _ in range(self.random.randint(1, 4)):
+                        with copy.edit() as draft:
+                            self.change(draft.value)
+
+    def change(self, value):
+        arrives = {} if self.is_recreated else self.expected
+        match self.random.choice(["new", "new", "budget", "budget", "lead", "tokens", "old"]):
+            case "new" if len(value["items"]) == 1:
+                value["items"].append(record("new", "field"))
+            case "new":
+                value["items"][1]["note"] += "mine "
+            case "budget":
+                value["budget"] += -80 if value["budget"] == 100 else 80
+            case "lead":
+                value["lead"]["note"] += "for Ann "
+            case "tokens":
+                value["tokens"] += 1
+                arrives["tokens"] = value["tokens"]
+            case "old":
+                value["items"][0]["rating"] += 1
+                arrives.get("items", [{}])[0]["rating"] = value["items"][0]["rating"]
+
+    def clash(self, office):
+        if self.is_recreated:
+            office.delete(self.key)
+            office.merge(self.key, document("school"))
+        for change in (self.expected.update, lambda **fields: office.update(self.key, lambda old: old | fields)):
+            change(budget=30, lead=record("bob", "office"))
+        self.expected["items"].append(record("new", "office"))
+        office.update(self.key, lambda value: value["items"].append(record("new", "office")))
+
+    def come_back(self, url, office):
+        copy = self.open(url)
+        for finish in (copy.flush, copy.close):
+            with contextlib.suppress(self.client.EditRejected):
+                finish()
+        assert office.value(self.key) == self.expected, self.key
+
+
+def play(client, folder, hubs, seeds, between=lambda: None):
+    """The copies leave from the first hub, and return to the last."""
+    swarm = hubs[0].client.swarm()
+    swarm.set_policy(POLICY)
+    office = swarm.join("office").state
+    sessions = [Session(client, seed, folder) for seed in seeds]
+    for session in sessions:
+        session.edit_offline(hubs[0].url, office)
+        session.clash(office)
+    between()
+    for session in sessions:
+        session.come_back(hubs[-1].url, hubs[-1].client.swarm().state)
