@@ -385,6 +385,7 @@ export interface Proposal {
       vote: "for" | "against" | "abstain";
     }>;
   }>;
+  erased?: boolean;
   f?: number;
   fallback?: "lww" | "vector" | "crdt";
   id: string;
@@ -425,6 +426,7 @@ export interface ProposalSummary {
   decidedAt?: string;
   decidedRevision?: number;
   decision: "approved" | "rejected" | "timeout" | null;
+  erased?: boolean;
   f?: number;
   fallback?: "lww" | "vector" | "crdt";
   id: string;

@@ -428,6 +428,7 @@ export interface Routes {
           vote: "for" | "against" | "abstain";
         }>;
       }>;
+      erased?: boolean;
       f?: number;
       fallback?: "lww" | "vector" | "crdt";
       id: string;
@@ -797,6 +798,7 @@ export interface Routes {
   "POST ~/tasks/claim": {
     body: {
       agentId?: string;
+      capability?: string;
       count?: number;
       leaseMs?: number;
       separateFiles?: boolean;

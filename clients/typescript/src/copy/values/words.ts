@@ -1,7 +1,7 @@
 // Words in a typed text (docs/internals/CopyProtocol.md, "Comparing texts").
 
-const WITHOUT_SPACES = String.raw`[\u0e00-\u109f\u1780-\u17ff\u1950-\u1b7f\u2e80-\u312f\u3190-\ua4cf\ua980-\uaadf`
-  + String.raw`\uf900-\ufaff\uff66-\uff9f\u{1aff0}-\u{1b2ff}\u{20000}-\u{3ffff}]`;
+const WITHOUT_SPACES = String.raw`[\u0e00-\u109f\u1780-\u17ff\u1950-\u1b7f\u2e80-\u312f\u3190-\ua4cf\ua980-\uaadf` +
+    String.raw`\uf900-\ufaff\uff66-\uff9f\u{1aff0}-\u{1b2ff}\u{20000}-\u{3ffff}]`;
 const IN_WORD = new RegExp(String.raw`(?!${WITHOUT_SPACES})[\p{L}\p{M}\p{Nd}]`, "u");
 /** A mark, a joiner, a skin tone or a tag. */
 const EXTENDS_GRAPHEME = /\p{M}|\u200d|[\u{1f3fb}-\u{1f3ff}]|[\u{e0020}-\u{e007f}]/u;
