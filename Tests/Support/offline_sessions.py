@@ -6,7 +6,7 @@ import socket
 
 POLICY = {
     "pattern": "site-*",
-    "merge": {"/budget": "sum", "/tokens": "sum", "/items/*/note": "text", "/lead/note": "text", "/lead": {"key": "id"}},
+    "merge": {"/budget": "sum", "/tokens": "sum", "/items/*/note": "text", "/*/note": "text", "/lead": {"key": "id"}},
     "schema": {"properties": {"budget": {"minimum": 0}}},
 }
 

@@ -44,7 +44,7 @@ struct EditDependence: Sendable {
     ghosts = known
     followsRejected = isMarked
     if followsUnknownRefusal { ghosts.coverWholeDocument(showing: seen) }
-    guard !ghosts.parts.isEmpty else { return }
+    guard !ghosts.parts.isEmpty, isMarked || changesFieldWithGhost else { return }
     let parts = EditedPart.all(from: seen, to: written, rules: rules)
     let shown = endGhosts(beside: parts, isMarked: isMarked, stored: context.stored)
     judge(parts, showsGhost: !shown.isEmpty, schema: context.schema)
@@ -52,6 +52,16 @@ struct EditDependence: Sendable {
     for index in ghosts.parts.indices where shown.contains(ghosts.parts[index].path) {
       ghosts.parts[index].shown = result.hash(at: ghosts.parts[index].path)
     }
+  }
+
+  /// A ghost can outlast many edits of other top-level fields, which must not pay for it.
+  private var changesFieldWithGhost: Bool {
+    guard let old = seen?.objectValue, let new = written?.objectValue else { return true }
+    let fields = Set(ghosts.parts.map(\.path.first))
+    return fields.contains(nil)
+      || (old.fields + new.fields).contains {
+        old[$0.name] != new[$0.name] && fields.contains(StateValue.string($0.name).contentHash)
+      }
   }
 
   /// Drops the ghosts that the author no longer sees, and returns the paths of those that it has seen.
