@@ -67,7 +67,10 @@ final class DocumentCache: Sendable {
     for write in plan.writes {
       guard case .planned(let planned) = write.change else { continue }
       var link = DocumentLink([planned], by: author, at: outcome.revision)
-      if case .planned(let terms) = plan.stage { link.copyEdit = terms.copyEdit }
+      if case .planned(let terms) = plan.stage {
+        link.copyEdit = terms.copyEdit
+        link.isSettlement = terms.settles != nil
+      }
       note(link, of: write.key)
       guard let sent = plan.sent[write.key] else { continue }
       note(sent, at: Place(key: write.key, revision: outcome.revision, kind: .sent), bytes: sent.encodedSize)

@@ -9,6 +9,7 @@ struct DocumentLink: Sendable {
   let previous: Revision
   /// Set if the entry is the edit of a copy.
   var copyEdit: CopyEditStamp?
+  var isSettlement = false
 
   enum Change: Sendable {
     /// The entry did not write the key.
@@ -50,6 +51,7 @@ extension DocumentLink {
       self.init([], by: entry.author, at: revision)
     }
     copyEdit = entry.action.copyEdit
+    isSettlement = entry.action.settles != nil
   }
 
   /// An estimate of the memory that it retains.

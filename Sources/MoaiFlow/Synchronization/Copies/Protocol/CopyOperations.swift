@@ -10,6 +10,7 @@ extension SwarmOperation where Value == Void {
       "stream": JSONForm<UInt64>.hash.write(stream), "copies": .array(openings.map { CopyOpening.form.json(of: $0) }),
     ])
     return copies(.post("copies", "open", by: agent, fields), marked: "opened") { swarm throws(SwarmError) in
+      let openings = await swarm.clearingUnappliedEdits(in: openings, of: agent)
       try await swarm.append(.open(openings, stream: stream, isInProcess: isInProcess), by: agent, via: via)
     }
   }
