@@ -56,7 +56,10 @@ import Testing
 
   @Test("§10.1 everything that a swarm can have comes back from a checkpoint, and is compared by these tests")
   func everythingComesBack() async throws {
-    let swarms = [try EventfulSwarm(), try EventfulSwarm(documents: ()), try EventfulSwarm(copies: ())]
+    let swarms = [
+      try EventfulSwarm(), try EventfulSwarm(documents: ()), try EventfulSwarm(copies: ()),
+      try EventfulSwarm(ghosts: ()),
+    ]
     let tables = Set(swarms.flatMap { $0.core.fingerprint.tables.keys.map(\.table) })
     #expect(tables == Set(SwarmState.tables.flatMap(\.numbers)).subtracting([CheckpointTable.commandsByID]))
     for swarm in swarms {

@@ -53,3 +53,26 @@ extension EventfulSwarm {
     apply(action: .selectiveClaim(.task(.claim(count: 2, leaseMilliseconds: 1_000), epoch), capability: "review"))
   }
 }
+
+extension EventfulSwarm {
+  /// A swarm with ghosts after a refusal and after an accepted edit, and with a copy whose key was deleted.
+  init(ghosts: Void) throws {
+    self.init(harness: CoreHarness())
+    let key = try StateKey("doc")
+    let copy = ReplicaID(0xC1)
+    let edit = Ghosts.EditID(copy: copy, number: 1)
+    let seen: StateValue = ["left": 100, "items": []]
+    let written: StateValue = ["left": 20, "items": [["id": 1]]]
+    var dependence = EditDependence(
+      of: edit, from: seen, to: written, isMarked: false, followsUnknownRefusal: false, ghosts: Ghosts(),
+      in: .init(stored: seen, rules: try MergeRules(["/left": .sum]), schema: nil))
+    apply(action: .copies(.open([CopyOpening(copy: copy, key: key)], stream: 5, isInProcess: false), nil))
+    var stamp = CopyEditStamp(copy: copy, number: 1, first: 1, ghosts: dependence.update(ifRefusedFor: .invalid))
+    apply(action: .copies(.reject(.copy(.invalidEdit(key, "too deep"))), stamp))
+    dependence.noteDeletion(at: 1)
+    stamp = CopyEditStamp(copy: copy, number: 2, first: 2, ghosts: dependence.updateIfApplied)
+    let patch = PatchWrite(type: .map, patch: DocumentPatch(from: nil, to: written))
+    apply(.state(.write([KeyWrite(key: key, patch, at: 0)])), terms: WriteTerms(copyEdit: stamp))
+    apply(.state(.write([KeyWrite(key: key, content: .delete)])))
+  }
+}
