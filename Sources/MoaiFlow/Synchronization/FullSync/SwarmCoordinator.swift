@@ -78,7 +78,8 @@ public actor SwarmCoordinator: Coordinator {
   }
 
   public init(clock: any Clock<Duration> = .continuous) {
-    self.init(topology: TopologyPlan(), clock: clock)
+    self.clock = clock
+    plan = TopologyPlan()
   }
 
   /// Creates a coordinator whose agents are linked as a mesh, a star, a ring or a tree.
