@@ -117,6 +117,18 @@ import Testing
     #expect(try await site.back()?["budget"] == 94)
   }
 
+  @Test("§5.13 an edit of the new document merges with a plain write")
+  func plainWrite() async throws {
+    var school = OfflineBench.start
+    school["title"] = "school"
+    try await site.recreate(school)
+    try await site.back()
+    try field.edit { $0.add(-5, to: "budget") }
+    try await site.doc.ann.put(7, field: "tokens", in: "doc")
+    try await field.flush()
+    #expect(try await site.value["budget"] == 95)
+  }
+
   @Test("§5.13 a returning copy brings no erased content back")
   func erased() async throws {
     for title in ["first", "second"] { try field.edit { $0["title"] = StateValue(title) } }

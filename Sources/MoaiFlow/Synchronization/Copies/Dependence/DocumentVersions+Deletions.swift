@@ -20,8 +20,8 @@ extension DocumentVersions {
     // Once one edit belongs to the new document, all later ones do.
     guard let mark, lastEdit < createdAt else { return nil }
     guard case .missing(let since) = try await search(for: seen) else { return nil }
-    let isCertain = since <= createdAt || mark.cursor.map { $0 < createdAt || since <= $0 } == true
-    return isCertain ? mark.deletedAt : nil
+    // A plain write or a trim can end the search before it reaches the value that the author saw.
+    return since <= max(createdAt, mark.seenSince ?? 0) ? mark.deletedAt : nil
   }
 
   /// Whether a trim has erased the document that was deleted at or after a revision.

@@ -7,8 +7,9 @@ struct OutdatedCopies: Sendable {
   struct Mark: Sendable {
     /// The revision of the deletion. If the key has been created again, it can be a lower bound.
     let deletedAt: Revision
-    /// The copy's position at its last opening. Nil if it has not opened since the deletion.
-    var cursor: Revision?
+    /// The first revision of the new document that the copy can have seen since its last opening. Nil if it has not
+    /// opened since the deletion.
+    var seenSince: Revision?
   }
 
   private var marks: [ReplicaID: Mark] = [:]
@@ -42,7 +43,7 @@ extension SwarmState {
     if cursor.revision < since, mark?.deletedAt ?? 0 <= cursor.revision {
       mark = .init(deletedAt: isDeleted ? since : cursor.revision + 1)
     }
-    mark?.cursor = cursor.revision
+    mark?.seenSince = cursor.revision < since ? revision : cursor.revision
     copies.outdated[opening.copy] = mark
   }
 }
@@ -59,7 +60,7 @@ extension OutdatedCopies: RecordTable {
     guard let mark = marks[copy] else { return nil }
     var writer = ByteWriter()
     writer.varint(UInt64(mark.deletedAt))
-    writer.maybe(mark.cursor) { $1.signed($0) }
+    writer.maybe(mark.seenSince) { $1.signed($0) }
     return writer.bytes
   }
 
@@ -70,8 +71,8 @@ extension OutdatedCopies: RecordTable {
     let copy = ReplicaID(try name.bigEndian64("outdated.id"))
     try name.finish("outdated.id")
     let deletedAt = try reader.revision("outdated.deleted")
-    let cursor = try reader.bool("outdated.cursor") ? try reader.signed("outdated.cursor") : nil
-    marks[copy] = Mark(deletedAt: deletedAt, cursor: cursor)
+    let seenSince = try reader.bool("outdated.seen") ? try reader.signed("outdated.seen") : nil
+    marks[copy] = Mark(deletedAt: deletedAt, seenSince: seenSince)
     reading.note(deletedAt)
   }
 }
