@@ -39,7 +39,7 @@ enum CheckpointTable {
   static let unchangedWrites: UInt8 = 20
   /// Copies whose key has been deleted, by ID.
   static let outdatedCopies: UInt8 = 21
-  /// What refused edits have changed, by key.
+  /// The parts that refused edits have changed, by key.
   static let ghosts: UInt8 = 22
 }
 

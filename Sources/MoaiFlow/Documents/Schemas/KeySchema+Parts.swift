@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-// What a schema declares about one part of a value. A declaration in any alternative counts.
+// Looks up a schema's declarations for a part of a value. A declaration in any alternative counts.
 extension KeySchema {
   /// The most subschemas that one lookup visits at each level.
   private static let lookupLimit = 256

@@ -1,7 +1,7 @@
 import MoaiCRDT
 
 extension CopyRequestHandler {
-  /// What has become of the document in which an edit was made.
+  /// The current state of the document in which an edit was made.
   enum DocumentFate: Equatable {
     /// It still exists, or the key is absent, which the merge reports by itself.
     case unchanged

@@ -5,7 +5,7 @@ import MoaiCRDT
 /// A client marks every edit near a refused one with `follows_rejected`. This narrows that mark to the edits that touch
 /// a ghost, and finds the dependent edits that a mark would let through.
 struct EditDependence: Sendable {
-  /// What the decision needs to know of the key.
+  /// The key's value and policy.
   struct Context: Sendable {
     let stored: StateValue?
     let rules: MergeRules

@@ -24,13 +24,13 @@ struct Ghost: Sendable, Hashable {
   var cause: Cause
   /// The hash of the part after its author's last edit.
   var shown: UInt64
-  /// What refused edits have added to a sum.
+  /// The amounts that refused edits have added to a sum.
   var amounts: [Double] = []
   /// The revision of the refusal, which is the ID of its kept write. It is 0 until the entry is applied.
   var refusedAt: Revision = 0
 }
 
-/// What the swarm remembers of one agent's refused edits of one key.
+/// The swarm's record of an agent's refused edits of a key.
 ///
 /// It belongs to the agent and not to a copy, because a store gives its copy a new ID at each opening.
 struct Ghosts: Sendable, Hashable {
