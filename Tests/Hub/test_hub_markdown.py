@@ -2,6 +2,7 @@
 
 import contextlib
 import random
+import re
 
 import pytest
 from markdown_it import MarkdownIt
@@ -24,6 +25,8 @@ def generate(seed):
 
 
 def heading_levels(text):
+    # Unlike CommonMark, the hub needs no blank line between a closing tag and an unindented heading.
+    text = re.sub(r"(</\w+>\n)(?=#+ )", r"\1\n", text)
     return [int(token.tag[1]) for token in MarkdownIt().parse(text) if token.type == "heading_open" and not token.level]
 
 

@@ -132,9 +132,19 @@ class StoreTests(SharedHubTests):
         for days, value in ((30, 1), (28, 11)):
             with mock.patch("time.time", return_value=time.time() - days * 86_400):
                 self.edit_offline(value, type="counter")
+        # The hub cannot search a counter's history for the edit.
+        self.bob.state.increment("doc", 100)
         copy = self.deliver(type="counter")
         (refused,) = copy.refused_edits
-        self.assertEqual((copy.value, refused.code, refused.operations[0]["by"]), (10, "outcome_unknown", 1))
+        self.assertEqual((copy.value, refused.code, refused.operations[0]["by"]), (110, "outcome_unknown", 1))
+
+    def test_an_edit_that_was_never_sent_merges_after_a_year(self) -> None:
+        self.deliver(initial={"a": 0, "b": 0})
+        with mock.patch("time.time", return_value=time.time() - 365 * 86_400):
+            self.edit_offline({"a": 1, "b": 0})
+        self.bob.state.update("doc", lambda _: {"a": 0, "b": 2})
+        copy = self.deliver()
+        self.assertEqual((copy.value, list(copy.refused_edits)), ({"a": 1, "b": 2}, []))
 
     def test_a_full_disk_is_reported_and_holds_the_edits_back_until_it_has_room(self) -> None:
         copy = self.open(self.alice, initial={"n": 0})
