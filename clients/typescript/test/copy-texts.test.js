@@ -33,6 +33,8 @@ test("a stream of tokens costs its own length, and shares its requests", async (
   const uploads = requests.filter(request => request.url.endsWith("/edits"));
   assert(uploads.length <= 2 + (performance.now() - started) / 15, `${uploads.length} requests`);
   assert(uploads.reduce((sum, request) => sum + request.text.length, 0) < 500 * 200);
+  // The proxy closes before the client, which may not have received its last outcome yet.
+  await copy.flush();
 });
 
 test("a copy shows another agent's typing beside its own pending keys", async context => {
