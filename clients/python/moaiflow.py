@@ -2833,7 +2833,7 @@ def _word_start(text: str, index: int, limit: int) -> int:
 
 
 def _word_end(text: str, index: int, limit: int) -> int:
-    """The end of the word, number or grapheme that goes on at an index."""
+    """The end of the word, number or grapheme that continues at an index."""
     while index < limit and (_is_in_word(text, index) or _splits_grapheme(text, index)):
         index += 1
     return index
@@ -4216,7 +4216,7 @@ def _converts_input(model: Any) -> bool:
 
 
 def _share_content(new: JSON, old: JSON) -> bool:
-    """Whether both have the same scalar in one place. Null and an empty string are no content."""
+    """Whether both have the same scalar in one place. Null and an empty string do not count."""
     if isinstance(new, dict) and isinstance(old, dict):
         return any(_share_content(item, old.get(name)) for name, item in new.items())
     if isinstance(new, list) and isinstance(old, list):

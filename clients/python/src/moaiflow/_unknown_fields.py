@@ -159,7 +159,7 @@ def _converts_input(model: Any) -> bool:
 
 
 def _share_content(new: JSON, old: JSON) -> bool:
-    """Whether both have the same scalar in one place. Null and an empty string are no content."""
+    """Whether both have the same scalar in one place. Null and an empty string do not count."""
     if isinstance(new, dict) and isinstance(old, dict):
         return any(_share_content(item, old.get(name)) for name, item in new.items())
     if isinstance(new, list) and isinstance(old, list):

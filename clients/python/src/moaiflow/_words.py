@@ -22,7 +22,7 @@ def _word_start(text: str, index: int, limit: int) -> int:
 
 
 def _word_end(text: str, index: int, limit: int) -> int:
-    """The end of the word, number or grapheme that goes on at an index."""
+    """The end of the word, number or grapheme that continues at an index."""
     while index < limit and (_is_in_word(text, index) or _splits_grapheme(text, index)):
         index += 1
     return index

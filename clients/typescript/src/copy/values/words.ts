@@ -18,7 +18,7 @@ export function wordStart(text: string, index: number): number {
   return start;
 }
 
-/** The end of the word, number or grapheme that goes on at an index. */
+/** The end of the word, number or grapheme that continues at an index. */
 export function wordEnd(text: string, index: number): number {
   let end = index;
   while (end < text.length && (isInWord(text, end) || splitsGrapheme(text, end))) end += characterAt(text, end).length;
