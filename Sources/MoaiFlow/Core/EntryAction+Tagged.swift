@@ -20,6 +20,7 @@ extension Entry.Action {
     static let settles = Flags(rawValue: 1 << 0)
     static let copyEdit = Flags(rawValue: 1 << 1)
     static let verdicts = Flags(rawValue: 1 << 2)
+    static let followers = Flags(rawValue: 1 << 3)
 
     init(rawValue: UInt8) { self.rawValue = rawValue }
 
@@ -29,6 +30,7 @@ extension Entry.Action {
       if terms.settles != nil { insert(.settles) }
       if terms.copyEdit != nil { insert(.copyEdit) }
       if !terms.verdicts.isEmpty { insert(.verdicts) }
+      if terms.settles != nil, !terms.followers.isEmpty { insert(.followers) }
     }
   }
 
@@ -45,6 +47,7 @@ extension Entry.Action {
       if let id = terms.settles { writer.varint(UInt64(id)) }
       terms.copyEdit?.encode(into: &writer, version: Entry.liveDocumentsVersion)
       if !terms.verdicts.isEmpty { writer.list(terms.verdicts) { $0.encode(into: &$1) } }
+      if !terms.followers.isEmpty { writer.list(terms.followers) { $1.varint(UInt64($0)) } }
     case .failedCheck(let key, let path):
       begin(.failedCheck)
       writer.string(key.name.string)
@@ -85,6 +88,11 @@ extension Entry.Action {
         terms.copyEdit = try CopyEditStamp(from: &reader, version: Entry.liveDocumentsVersion)
       }
       if flags.contains(.verdicts) { terms.verdicts = try reader.list("entry.verdicts", SchemaVerdict.decode) }
+      if flags.contains(.followers) {
+        terms.followers = try reader.list("entry.followers") { reader throws(DecodingFailure) in
+          try reader.revision("entry.followers")
+        }
+      }
       self = .write(command, terms)
     case .failedCheck: self = .failedCheck(try reader.key("check.key"), try reader.path("check.path"))
     case .submission: self = .submission(try Command(from: &reader), try reader.pendingChanges())
@@ -103,7 +111,7 @@ extension Entry.Action {
 
   private var fitsItsCommand: Bool {
     switch self {
-    case .write(let command, let terms): command.writesThatMayBeDocuments != nil && !terms.checks.isEmpty
+    case .write(let command, let terms): command.writesThatMayBeDocuments != nil && terms.needsTag
     case .submission(.consensus(.propose(let specification, let writes, _), _), let changes):
       changes.count == 1 && changes[0] != nil && writes.isEmpty && specification.allowsChange
     case .submission(.question(.ask(let question, _), _), let changes): changes.count == question.choices.count

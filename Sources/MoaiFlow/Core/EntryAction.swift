@@ -38,12 +38,19 @@ extension Entry {
 package struct WriteTerms: Sendable, Hashable {
   /// The kept write that the write settles (rule §4.17). The write is refused if that is no longer kept.
   package var settles: Revision?
+  /// The later kept edits that it settles with that write (rule §5.15). They must all be kept too.
+  package var followers: [Revision] = []
   /// Set if the write is the edit of a copy (rule §5.9).
   package var copyEdit: CopyEditStamp?
   /// For the written keys that have a schema (rule §4.19).
   package var verdicts: [SchemaVerdict] = []
   /// The keys that the write depends on, apart from those that it patches (rule §4.20).
   package var checks: [KeyRevision] = []
+}
+
+extension WriteTerms {
+  /// Whether only an entry of ``Entry/taggedVersion`` can hold the terms.
+  var needsTag: Bool { !checks.isEmpty || !followers.isEmpty }
 }
 
 extension Entry.Action {
@@ -102,6 +109,9 @@ extension Entry.Action {
       nil
     }
   }
+
+  /// The kept edits that the entry ends together with ``settles``.
+  var settledFollowers: [Revision] { if case .write(_, let terms) = self { terms.followers } else { [] } }
 
   /// The changes that the entry submits for approval.
   var pendingChanges: [PendingChange?] { if case .submission(_, let changes) = self { changes } else { [] } }

@@ -150,7 +150,7 @@ extension Entry.Action {
 
   /// The oldest version that can express the action.
   var version: UInt64 {
-    if case .write(_, let terms) = self, !terms.checks.isEmpty { return Entry.taggedVersion }
+    if case .write(_, let terms) = self, terms.needsTag { return Entry.taggedVersion }
     if coversRun { return Entry.liveDocumentsVersion }
     switch self {
     case .command(let command): return command.version

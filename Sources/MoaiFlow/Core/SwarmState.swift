@@ -194,12 +194,15 @@ package struct SwarmState: Sendable {
       case .command(let command), .submission(let command, _), .selectiveClaim(let command, _):
         return try execute(command, of: entry, in: &transaction, expired: expired, event: &event)
       case .write(let command, let terms):
+        for id in terms.followers where conflicts[id] == nil { throw DocumentRefusal.unknownConflict(id) }
         try state.require(terms.checks)
         transaction.verdicts = terms.verdicts
         let (result, changes) = try execute(command, of: entry, in: &transaction, expired: expired, event: &event)
-        if let id = terms.settles, !result.isRefusal {
-          endGhosts(ofKept: id, after: changes)
-          conflicts.remove(id)
+        if let first = terms.settles, !result.isRefusal {
+          for id in [first] + terms.followers {
+            endGhosts(ofKept: id, after: changes)
+            conflicts.remove(id)
+          }
         }
         return (result, changes)
       case .settingsChange(let command, let replaced):

@@ -7,7 +7,8 @@ extension Entry {
     .list("writes", KeyWrite.answered), .record("rewind", RewindCommand.answered),
     .record("settings", SwarmSettings.answered), .object("replica"), .object("agent"), .object("task"),
     .object("message"), .object("consensus"), .object("reservation"), .object("question"), .object("journal"),
-    .object("copies"), .text("copy_id"), .number("settles"), .list("checks", KeyRevision.form.answered),
+    .object("copies"), .text("copy_id"), .number("settles"), .list("followers", of: JSONForm<Revision>.integer.schema),
+    .list("checks", KeyRevision.form.answered),
     .list("changes", of: JSONSchema.anything), .list("approved_writes", KeyWrite.answered),
     .record("outcome", Outcome.answered).required,
   ]
@@ -40,6 +41,7 @@ extension Entry {
     fields.add("approved_writes", action.approvalPlan.map { .array($0.writes.map(\.json)) })
     fields.add("copy_id", action.copyEdit.map { StateValue($0.copy.description) })
     fields.add("settles", action.settles.map { .int($0) })
+    if !action.settledFollowers.isEmpty { fields.add("followers", .array(action.settledFollowers.map { .int($0) })) }
     fields.add("outcome", outcome.json)
     return fields.json
   }

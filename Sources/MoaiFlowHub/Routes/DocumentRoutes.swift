@@ -38,7 +38,7 @@ extension Route {
     },
     Route(
       .post, "\(swarm)/conflicts/{conflict}/settle", "Apply or discard a refused document write", needs: .write,
-      takes: Settlement.fields + [.author],
+      takes: Settlement.fields + [.flag("with_followers"), .author],
       answers: [.revision, .cursor, .list("keys", KeyResult.answered).required, .flag("repeated")]
     ) { request, hub in
       try await settle(request, hub)
@@ -90,7 +90,8 @@ extension Route {
       try request.caller.require(.administer)
     }
     let outcome = try await swarm.join(as: author).state.outcome(
-      settling: id, settlement, id: try request.commandID(of: author.agent))
+      settling: id, settlement, withFollowers: try body.flag("with_followers"),
+      id: try request.commandID(of: author.agent))
     return .json(try outcome.batchResponse(in: swarm.epoch))
   }
 }

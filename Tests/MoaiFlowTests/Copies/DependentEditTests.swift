@@ -22,7 +22,7 @@ import Testing
     #expect(site.guesses == (amounts.contains(50) ? ["/budget"] : []))
   }
 
-  @Test("§5.12 a counter without a bound goes on after a refusal")
+  @Test("§5.12 a counter without a bound continues after a refusal")
   func counter() async throws {
     try field.edit {
       $0["title"] = "mine"
@@ -36,7 +36,7 @@ import Testing
     #expect(try await site.back()?["tokens"] == 4)
   }
 
-  @Test("§5.12 an edit of a refused item is refused as a whole, and edits of other items go on")
+  @Test("§5.12 an edit of a refused item is refused as a whole, and edits of other items apply")
   func items() async throws {
     try field.edit { $0.addItem("x", by: "field") }
     try field.edit { $0.changeItem("x") { $0["photos"] = ["roof"] } }
@@ -174,7 +174,7 @@ import Testing
   }
 
   /// Each author marks what it adds to an item with that item's creator, and each spending of the copy is cancelled.
-  @Test("§5.12 seeded sessions with restarts and trims store nothing wrong", arguments: sample(1...120))
+  @Test("§5.12 seeded sessions with restarts, trims and settlements store nothing wrong", arguments: sample(1...120))
   mutating func sessions(seed: Int) async throws {
     var random = SplitMix64(seed: UInt64(seed))
     var tokens: Int64 = 0
@@ -219,6 +219,12 @@ import Testing
       #expect(value["budget"] == .int(100 - 10 * Int64(round)) && value["tokens"] == .int(tokens))
       #expect(value.item(id)?["photos"] == [] && value["lead"]?["photos"] == [])
       for (old, rating) in ratings { #expect(value.item(old)?["rating"] == .int(rating)) }
+      // The copy never changed a part without clashing there, so giving up its edits changes nothing.
+      while let first = try await site.kept.last {
+        try await site.doc.ann.settle(first.id, random.below(2) == 0 ? .discard : .prefer(.stored), withFollowers: true)
+        #expect(try await site.value == value)
+      }
+      try await field.receive()
     }
     #expect(await JournalAudit(of: site.doc.bench.journal).problems == [])
   }

@@ -76,3 +76,21 @@ extension EventfulSwarm {
     apply(.state(.write([KeyWrite(key: key, content: .delete)])))
   }
 }
+
+extension EventfulSwarm {
+  /// A swarm in which one entry discards a kept write with its follower, and another comes too late.
+  init(followers: Void) throws {
+    self.init(harness: CoreHarness())
+    let key = try StateKey("doc")
+    let check = KeyWrite(key: key, PatchWrite(type: .map, patch: .unchanged), at: 0)
+    var dependencies = EditDependencies()
+    dependencies.causes = [1]
+    dependencies.addFormerIDs([2])
+    let request = KeptRequest(
+      writes: [WriteRequest(key, document: DocumentWrite(.value(["n": 1])))],
+      sights: [key: DocumentSight(isFromCopy: true, dependencies: dependencies)], lease: nil, conflicts: [])
+    let refusal = RecordedConflict(checks: [check], conflicts: [], count: 1, kept: request.encoded())
+    for _ in 1...3 { apply(action: .conflict(refusal)) }
+    for first: Revision in [1, 3] { apply(.state(.write([])), terms: WriteTerms(settles: first, followers: [2])) }
+  }
+}

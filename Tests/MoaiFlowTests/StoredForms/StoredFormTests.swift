@@ -69,6 +69,7 @@ import Testing
       + Self.lines(of: EventfulSwarm(copies: ())) + Self.lines(of: EventfulSwarm(combinations: ()))
       + Self.lines(of: EventfulSwarm(changes: ())) + Self.lines(of: EventfulSwarm(erasures: ()))
       + Self.lines(of: EventfulSwarm(selectiveClaims: ())) + Self.lines(of: EventfulSwarm(ghosts: ()))
+      + Self.lines(of: EventfulSwarm(followers: ()))
     let stored = try String(contentsOf: Self.file, encoding: .utf8).split(separator: "\n").map(String.init)
     guard now != stored else { return }
     let written = FileManager.default.temporaryDirectory.appending(path: "stored-forms-\(UUID().uuidString).txt")

@@ -17,6 +17,10 @@ struct DocumentJob: Sendable {
   struct Settling: Sendable {
     /// The kept write that the settlement ends.
     let id: Revision
+    /// The later kept edits that it ends too.
+    var followerIDs: [Revision] = []
+    /// Those edits, unless they are discarded.
+    var followers: [FollowerSettlement] = []
     /// What the first author had seen.
     var sights: [StateKey: DocumentSight] = [:]
     /// The side that wins each conflict that was shown. Any other conflict refuses the write again.
@@ -73,11 +77,13 @@ struct DocumentJob: Sendable {
     if case .settlement(let settling) = origin { settling.choices } else { [:] }
   }
 
+  var followers: [FollowerSettlement] { if case .settlement(let settling) = origin { settling.followers } else { [] } }
+
   /// The terms that the origin gives the job's entry.
   var terms: WriteTerms {
     switch origin {
     case .request, .submission, .approval: WriteTerms()
-    case .settlement(let settling): WriteTerms(settles: settling.id)
+    case .settlement(let settling): WriteTerms(settles: settling.id, followers: settling.followerIDs)
     case .copyEdit(let run): WriteTerms(copyEdit: run.stamp)
     }
   }

@@ -78,6 +78,11 @@ struct DocumentPlanner: Sendable {
           CombinedChange(path: $0, reason: .bothChanged, value: written[path: $0] ?? .null)
         }
       }
+      for follower in job.followers where evaluation.conflictCount == 0 {
+        let next = try await self.evaluate(follower, after: evaluation, versions)
+        guard next.conflictCount == 0 else { return try await refusal(of: follower, after: evaluation, versions) }
+        evaluation.append(next)
+      }
       let authors = try await versions.authors(for: evaluation, since: base.token?.revision)
       conflicts += evaluation.conflicts.map(authors.naming)
       conflictCount += evaluation.conflictCount
@@ -110,6 +115,7 @@ struct DocumentPlanner: Sendable {
     if conflictCount > 0, case .settlement(var settling) = job.origin, !settling.choices.isEmpty {
       // The next settlement starts without these choices, so it must see every conflict.
       settling.choices = [:]
+      settling.followers = []
       var undecided = job
       undecided.origin = .settlement(settling)
       return try await DocumentPlanner(author: author, job: undecided, versions: versions, fits: fits).plan()
@@ -200,6 +206,28 @@ struct DocumentPlanner: Sendable {
     else { return patch }
     patch.sent = .init(hash: DocumentBase.Token.hash(of: sent, in: write.key), scope: evaluation.scope, recipe: recipe)
     return patch
+  }
+
+  private func evaluate(
+    _ follower: FollowerSettlement, after earlier: DocumentEvaluation, _ versions: DocumentVersions,
+    usesChoices: Bool = true
+  ) async throws(SwarmError) -> DocumentEvaluation {
+    let bytes = max(versions.snapshot.size, follower.request.writes.first?.document?.size ?? 0)
+    return try await MergeLane.run(for: versions.epoch, bytes: bytes) { () throws(SwarmError) in
+      try follower.evaluate(after: earlier, in: versions.snapshot, usesChoices: usesChoices)
+    }
+  }
+
+  /// The entry that keeps a follower again with all its conflicts, and leaves the other edits as they are.
+  private func refusal(of follower: FollowerSettlement, after earlier: DocumentEvaluation, _ own: DocumentVersions)
+    async throws(SwarmError) -> Plan
+  {
+    let evaluation = try await evaluate(follower, after: earlier, own, usesChoices: false)
+    let authors = try await own.authors(for: evaluation, since: nil)
+    let job = DocumentJob(writes: follower.request.writes, command: nil, origin: .settlement(.init(id: follower.id)))
+    return await DocumentPlanner(author: author, job: job, versions: versions, fits: fits).refusal(
+      evaluation.conflicts.map(authors.naming), count: evaluation.conflictCount,
+      follower.request.sights(keptAs: follower.id))
   }
 
   /// The entry for a conflict.

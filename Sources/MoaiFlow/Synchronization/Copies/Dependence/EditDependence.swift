@@ -4,7 +4,7 @@ import MoaiCRDT
 ///
 /// A client marks every edit near a refused one with `follows_rejected`. This narrows that mark to the edits that touch
 /// a ghost, and finds the dependent edits that a mark would let through.
-struct EditDependence: Sendable {
+struct EditDependence: Sendable, Hashable {
   /// The key's value and policy.
   struct Context: Sendable {
     let stored: StateValue?
@@ -47,7 +47,7 @@ struct EditDependence: Sendable {
     guard !ghosts.parts.isEmpty, isMarked || changesFieldWithGhost else { return }
     let parts = EditedPart.all(from: seen, to: written, rules: rules)
     let shown = endGhosts(beside: parts, isMarked: isMarked, stored: context.stored)
-    judge(parts, showsGhost: !shown.isEmpty, schema: context.schema)
+    judge(parts, shown: shown, schema: context.schema)
     var result = PartFinder(written, rules: rules)
     for index in ghosts.parts.indices where shown.contains(ghosts.parts[index].path) {
       ghosts.parts[index].shown = result.hash(at: ghosts.parts[index].path)
@@ -82,13 +82,16 @@ struct EditDependence: Sendable {
     return shown
   }
 
-  private mutating func judge(_ parts: [EditedPart], showsGhost: Bool, schema: KeySchema?) {
+  private mutating func judge(_ parts: [EditedPart], shown: Set<[UInt64]>, schema: KeySchema?) {
     // A removal may have made way for a refused item.
-    var depends = !showsGhost || parts.contains { $0.kind == .removed }
+    var depends = shown.isEmpty || parts.contains { $0.kind == .removed }
     var causes: Set<Ghost.Cause> = []
+    var refusals = Set(ghosts.parts.filter { depends && shown.contains($0.path) }.map(\.refusedAt))
+    defer { if followsRejected || !dependencies.records.isEmpty { dependencies.causes = refusals.sorted() } }
     for part in parts {
       for ghost in ghosts.parts where zip(ghost.path, part.hashes).allSatisfy(==) {
         causes.insert(ghost.cause)
+        refusals.insert(ghost.refusedAt)
         if ghost.isCreated, part.hashes.count >= ghost.path.count {
           let record = DocumentPath(part.oldSteps.prefix(ghost.path.count))
           if !dependencies.records.contains(record) { dependencies.records.append(record) }
@@ -123,6 +126,7 @@ struct EditDependence: Sendable {
   /// Notes whether the edit was made in a deleted document.
   mutating func noteDeletion(at revision: Revision?) {
     ghosts.outdatedEdit = revision.map { .init(result: written?.contentHash ?? 0, deletedAt: $0) }
+    if let revision { dependencies.causes.append(revision) }
   }
 
   // MARK: Outcomes
@@ -173,31 +177,5 @@ extension EditedPart {
   fileprivate var onlyInserts: Bool {
     if let old = old?.text, let new = new?.text { return TextSplice(from: old, to: new).old.count == 0 }
     return DocumentPatch.steps(from: old, to: new).allSatisfy(\.onlyInserts)
-  }
-}
-
-/// How an edit depends on refused edits. It is kept with the edit, so that a settlement finds the same conflicts.
-struct EditDependencies: Sendable, Hashable {
-  /// The items and records that a refused edit created, as paths in the value that the author saw.
-  var records: [DocumentPath] = []
-  /// The sums in which the edit takes back a refused amount, as paths in the edited value.
-  var sums: [DocumentPath] = []
-  /// Whether no other agent caused those refusals, so that no conflict may name one.
-  var hasNoRival = false
-
-  var isEmpty: Bool { self == EditDependencies() }
-
-  func encode(into writer: inout ByteWriter) {
-    for paths in [records, sums] { writer.list(paths) { $1.path($0) } }
-    writer.bool(hasNoRival)
-  }
-
-  static func decode(from reader: inout ByteReader) throws(DecodingFailure) -> EditDependencies {
-    func paths(_ field: String) throws(DecodingFailure) -> [DocumentPath] {
-      try reader.list(field) { reader throws(DecodingFailure) in try reader.path(field) }
-    }
-    let records = try paths("dependencies.records")
-    let sums = try paths("dependencies.sums")
-    return EditDependencies(records: records, sums: sums, hasNoRival: try reader.bool("dependencies.no_rival"))
   }
 }

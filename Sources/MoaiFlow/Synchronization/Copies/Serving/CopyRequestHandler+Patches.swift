@@ -171,7 +171,8 @@ extension CopyRequestHandler {
     guard let own = sight.run, own.start == .continuedAfterConflict, let step = run.firstEdit.steps.first?.splice,
       record.rejection?.last == run.numbers.lowerBound - 1,
       case .document(.conflict(let refused))? = record.rejection?.refusal,
-      let id = refused.id, let kept = try await swarm.keptRecord(id)?.decodedRequest().sights[record.key]?.run?.splice
+      let id = refused.id, let keptSight = try await swarm.keptRecord(id)?.decodedRequest().sights[record.key],
+      let kept = keptSight.run?.splice
     else { return nil }
     // The earlier typing ends where the first step starts or ends. Backspace removes the text before that place.
     for end in [step.range.upperBound, step.offset] where end >= kept.new.count {
@@ -182,6 +183,9 @@ extension CopyRequestHandler {
       }
       sight.value = before
       sight.run = TypedRun(path: own.path, splice: whole, start: own.start)
+      sight.dependencies.causes = Set(sight.dependencies.causes + keptSight.dependencies.causes).subtracting([id])
+        .sorted()
+      sight.dependencies.addFormerIDs(keptSight.dependencies.formerIDs + [id])
       return id
     }
     return nil
