@@ -35,7 +35,8 @@ struct StatePlanner {
     switch write.change {
     case .plain(let plain): content = plain
     case .planned(let planned): return .ready(planned)
-    case .document, .check: throw .invalid(field: field, "this request cannot have a document write or a check")
+    case .document, .copyEdit, .check:
+      throw .invalid(field: field, "this request cannot have a document write or a check")
     }
     let base = try write.base.map { reference throws(SwarmError) in try resolve(reference, field: field) }
     let condition = try write.ifRevision.map { reference throws(SwarmError) in

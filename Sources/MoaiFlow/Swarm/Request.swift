@@ -68,6 +68,8 @@ public struct WriteRequest: Sendable, Hashable {
   package enum Change: Sendable, Hashable {
     case plain(Content)
     indirect case document(DocumentWrite)
+    /// It is the only write of its request.
+    indirect case copyEdit(CopyWrite)
     /// A document write that is merged, and ready for the journal.
     indirect case planned(KeyWrite)
     indirect case check(DocumentCheck)
@@ -84,7 +86,7 @@ public struct WriteRequest: Sendable, Hashable {
   public var content: Content {
     switch change {
     case .plain(let content): content
-    case .document, .planned, .check: .operations([])
+    case .document, .copyEdit, .planned, .check: .operations([])
     }
   }
 
@@ -183,6 +185,9 @@ extension WriteRequest {
     case .check(let check):
       writer.byte(7)
       check.fields.json.encode(into: &writer)
+    case .copyEdit(let edit):
+      writer.byte(8)
+      edit.stamp.encode(into: &writer, version: Entry.liveDocumentsVersion)
     }
   }
 }

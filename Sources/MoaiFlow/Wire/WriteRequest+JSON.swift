@@ -79,6 +79,7 @@ extension WriteRequest {
     fields.add("state_key", .string(key.name))
     switch change {
     case .document(let write): fields.add(write.fields)
+    case .copyEdit(let edit): fields.add(edit.merging.fields)
     case .check(let check): fields.add(check.fields)
     case .planned(let write): return write.json
     case .plain(.operations(let operations)): fields.add("ops", .array(operations.map(\.json)))

@@ -7,7 +7,7 @@ struct DocumentJob: Sendable {
     case request
     case settlement(Settling)
     /// The only write is the edit of a copy.
-    case copyEdit(CopyRun)
+    case copyEdit(CopyWrite)
     /// A proposal or a question is about to store the writes. They are in this field of its request.
     case submission(field: String)
     /// The writes have waited for an approval. They come with what their author had seen.
@@ -25,20 +25,6 @@ struct DocumentJob: Sendable {
     var sights: [StateKey: DocumentSight] = [:]
     /// The side that wins each conflict that was shown. Any other conflict refuses the write again.
     var choices: [MergeConflict: MergeConflict.Side] = [:]
-  }
-
-  struct CopyRun: Sendable {
-    let stamp: CopyEditStamp
-    /// Has the value that the edit began with.
-    let sight: DocumentSight
-    let steps: [DocumentChange]
-    /// Nil if the steps from that value to a stored one are not known.
-    let base: RunBase?
-    /// The kept write that a conflict of this edit replaces, because the edit includes it.
-    let supersedes: Revision?
-    let dependence: EditDependence
-    /// The most bytes that the edited value has, if its steps are valid. The value itself then needs no check.
-    let sizeBound: Int?
   }
 
   /// The writes and checks, in the order of the request.
@@ -181,7 +167,9 @@ struct DocumentJob: Sendable {
 extension DocumentJob {
   init(_ request: Request) {
     let command: TaskCommand? = if case .task(let command, _) = request.body { command } else { nil }
-    self.init(writes: request.immediateWrites, command: command, origin: .request)
+    let writes = request.immediateWrites
+    let origin: Origin = if case .copyEdit(let edit)? = writes.first?.change { .copyEdit(edit) } else { .request }
+    self.init(writes: writes, command: command, origin: origin)
   }
 }
 

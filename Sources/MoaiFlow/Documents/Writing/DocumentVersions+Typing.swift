@@ -9,7 +9,7 @@ enum UnplacedRun: Error {
 }
 
 /// Connects the value that a copy's edit began with to a revision of its key.
-struct RunBase: Sendable {
+struct RunBase: Sendable, Hashable {
   let revision: Revision
   /// Other agents' steps, which lead from the copy's value to the key's value at the revision.
   var missed: [DocumentChange] = []
@@ -23,7 +23,7 @@ extension DocumentVersions {
   /// Adds a copy's steps in typed texts to the current value, at their exact places (rule §3.13).
   ///
   /// A diff cannot tell which of two equal letters is new, so the steps are moved past the key's stored patches instead.
-  func place(_ run: DocumentJob.CopyRun) async throws(SwarmError) -> Result<PatchWrite, UnplacedRun> {
+  func place(_ run: CopyWrite) async throws(SwarmError) -> Result<PatchWrite, UnplacedRun> {
     let rules = snapshot.rules.adding(run.sight.rules)
     let isTyping = { (step: DocumentChange) in step.splice != nil && rules.isTyped(step.path) }
     guard let type = snapshot.type, run.steps.allSatisfy(isTyping), !run.sight.followsRejected, !run.sight.isRecreated,
@@ -55,7 +55,7 @@ extension DocumentVersions {
   /// The base of the edit that follows a run in its request. Nil if the run has collided with another change.
   ///
   /// - Parameter entry: the revision of the run's entry.
-  func base(after run: DocumentJob.CopyRun, at entry: Revision) async throws(SwarmError) -> RunBase? {
+  func base(after run: CopyWrite, at entry: Revision) async throws(SwarmError) -> RunBase? {
     guard case .success(let moved) = try await moving(run, upTo: entry - 1) else { return nil }
     return RunBase(revision: entry, missed: moved.foreign)
   }
@@ -83,7 +83,7 @@ extension DocumentVersions {
     var value: StateValue?
   }
 
-  private func moving(_ run: DocumentJob.CopyRun, upTo last: Revision) async throws(SwarmError) -> Result<
+  private func moving(_ run: CopyWrite, upTo last: Revision) async throws(SwarmError) -> Result<
     MovedRun, UnplacedRun
   > {
     guard let base = run.base, let links = try await links(after: base.revision) else { return .failure(.unknown) }

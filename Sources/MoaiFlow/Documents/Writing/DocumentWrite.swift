@@ -81,7 +81,13 @@ extension WriteRequest {
   }
 
   /// Set for a document write. ``content`` is then an empty list of operations.
-  public var document: DocumentWrite? { if case .document(let write) = change { write } else { nil } }
+  public var document: DocumentWrite? {
+    switch change {
+    case .document(let write): write
+    case .copyEdit(let edit): edit.merging
+    case .plain, .planned, .check: nil
+    }
+  }
 }
 
 // MARK: - JSON

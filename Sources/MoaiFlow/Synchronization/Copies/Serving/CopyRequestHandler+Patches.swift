@@ -2,7 +2,7 @@ import MoaiCRDT
 
 extension CopyRequestHandler {
   private enum Progress {
-    case applied(DocumentJob.CopyRun, at: Revision)
+    case applied(CopyWrite, at: Revision)
     case stopped
     /// The run was refused, and none of its edits has an outcome.
     case split
@@ -118,16 +118,11 @@ extension CopyRequestHandler {
         written = own
         base = nil
       }
-      let edit = DocumentJob.CopyRun(
-        stamp: stamp, sight: sight, steps: run.steps, base: base, supersedes: supersedes, dependence: dependence,
-        sizeBound: sizeBound)
-      let write = DocumentWrite(.value(written), merge: merge, isKept: dependence.isWorthKeeping)
-      let job = DocumentJob(
-        writes: [WriteRequest(record.key, document: write)], command: nil,
-        origin: .copyEdit(edit))
-      let request = Request(author: record.owner, via: via, body: .write([]))
-      let outcome = try await swarm.perform(job, for: request, id: swarm.options.makeCommandID(), readsBack: false)
-        .outcome
+      let edit = CopyWrite(
+        stamp: stamp, sight: sight, steps: run.steps, result: written, merge: merge, base: base, supersedes: supersedes,
+        dependence: dependence, sizeBound: sizeBound)
+      let write = WriteRequest(record.key, change: .copyEdit(edit))
+      let outcome = try await swarm.perform(Request(author: record.owner, via: via, body: .write([write])))
       guard let refusal = outcome.result.copyEditRefusal else {
         ghosts = dependence.ghosts
         return .applied(edit, at: outcome.revision)
@@ -141,66 +136,6 @@ extension CopyRequestHandler {
       if error.rejectsEdit { stamp.ghosts = dependence.update(ifRefusedFor: .invalid) }
       try await reject(stamp, because: error)
       return .stopped
-    }
-  }
-
-  /// The seen value without the text that another agent has just typed in place of the characters that this run removed.
-  ///
-  /// A client of 0.6.0 ignores `contested`, and moves its typing past that text. Two digits would then become a number.
-  private func valueBeforeRival(of sight: DocumentSight, at base: RunBase?) async throws(SwarmError) -> StateValue? {
-    guard let own = sight.run, own.start == .continued, own.splice.old.count == 0, let base,
-      let last = record.editRevisions?.upperBound, last < base.revision,
-      swarm.options.wallMilliseconds() - record.lastSeen < EditRun.rivalWindow
-    else { return nil }
-    let links = try await swarm.versionsWithoutReplay(of: swarm.snapshot(of: record.key)).links(after: last)
-    for link in links ?? [] where link.revision <= base.revision && link.copyEdit != nil {
-      guard let write = link.write, write.report.duplicates.first?.path == own.path, let rival = write.patch.onlySplice,
-        rival.new.count > 0
-      else { continue }
-      let undo = DocumentChange(TextSplice(offset: own.splice.offset, old: rival.new, new: ""), at: own.path)
-      if let before = try? [undo].applied(to: sight.value) { return before }
-    }
-    return nil
-  }
-
-  /// Makes a run include the rejected typing that it continues, so that both are one conflict.
-  ///
-  /// - Returns: the ID of that typing's kept write.
-  private func takeOverKeptRun(before run: EditRun, _ sight: inout DocumentSight) async throws(SwarmError) -> Revision?
-  {
-    guard let own = sight.run, own.start == .continuedAfterConflict, let step = run.firstEdit.steps.first?.splice,
-      record.rejection?.last == run.numbers.lowerBound - 1,
-      case .document(.conflict(let refused))? = record.rejection?.refusal,
-      let id = refused.id, let keptSight = try await swarm.keptRecord(id)?.decodedRequest().sights[record.key],
-      let kept = keptSight.run?.splice
-    else { return nil }
-    // The earlier typing ends where the first step starts or ends. Backspace removes the text before that place.
-    for end in [step.range.upperBound, step.offset] where end >= kept.new.count {
-      let earlier = TextSplice(offset: end - kept.new.count, old: kept.old, new: kept.new)
-      let undo = DocumentChange(TextSplice(offset: earlier.offset, old: kept.new, new: kept.old), at: own.path)
-      guard let before = try? [undo].applied(to: sight.value), let whole = earlier.followed(by: own.splice) else {
-        continue
-      }
-      sight.value = before
-      sight.run = TypedRun(path: own.path, splice: whole, start: own.start)
-      sight.dependencies.causes = Set(sight.dependencies.causes + keptSight.dependencies.causes).subtracting([id])
-        .sorted()
-      sight.dependencies.addFormerIDs(keptSight.dependencies.formerIDs + [id])
-      return id
-    }
-    return nil
-  }
-}
-
-extension DocumentPatch {
-  /// Nil unless the patch is one change of one text.
-  fileprivate var onlySplice: TextSplice? {
-    switch self {
-    case .text(let changes) where changes.count == 1: changes[0].splice
-    case .fields(let changes) where changes.count == 1: changes[0].patch.onlySplice
-    case .items(let changes) where changes.count == 1:
-      if case .edit(_, let patch) = changes[0] { patch.onlySplice } else { nil }
-    default: nil
     }
   }
 }
