@@ -23,7 +23,7 @@ public enum SwarmError: Error, Sendable, Hashable {
   /// The swarm was stopped because its journal cannot be trusted from this revision on.
   case corrupt(revision: Revision, String)
   case engine(JournalError)
-  /// The swarm was closed.
+  /// The swarm was closed, or the copy or shared document that the call used.
   case closed
   /// The hub does not let this caller do that; the text says why.
   case denied(String)
@@ -60,7 +60,7 @@ extension SwarmError: CustomStringConvertible {
     case .unsentEdits(let copies):
       copies.prefix(5).map(\.description).joined(separator: "; ")
         + (copies.count > 5 ? "; and edits of \(copies.count - 5) more copies" : "")
-    case .closed: "the swarm is closed"
+    case .closed: "the swarm or the document is closed"
     case .notCurrent:
       "the hub cannot confirm that it is current; a majority of the NATS servers must be running; see the hub's log"
     case .denied(let why), .unreachable(let why), .overLimit(let why), .overQuota(let why): why

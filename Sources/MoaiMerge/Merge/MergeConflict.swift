@@ -112,6 +112,8 @@ extension MergeConflict: CustomStringConvertible {
         the edit would change other sections near \(section ?? .null); close each fence and HTML block, and note that \
         a section cannot move into itself or before a deeper heading
         """
+      case .changed where overflows, .sameChange where overflows:
+        "\(other) changed it too, and the sum of both changes would overflow"
       case .changed: base == nil ? "\(other) added a different value, which your base lacks" : "\(other) changed it too"
       case .sameChange: "\(other) made the same change, which would count only once"
       case .removed: isRemovedByStored ? "\(other) removed it" : "\(other) changed what this write removes"
@@ -128,6 +130,11 @@ extension MergeConflict: CustomStringConvertible {
       case .exists: "\(other) already put a value there"
       }
     return "\(place): \(problem)"
+  }
+
+  private var overflows: Bool {
+    guard let stored, let written, stored.isNumeric, written.isNumeric, base?.isNumeric != false else { return false }
+    return stored.adding(written, minus: base ?? 0) == nil
   }
 
   /// The heading that an edit named, if that was its mistake. The stored value is then a list of other headings.
