@@ -34,6 +34,8 @@ package struct Merge: Equatable, Sendable {
   package var driverErrors = ""
   /// The changelogs and union files that have both sides of a conflict, without markers. A person should read them.
   package var keptBoth: [String] = []
+  /// For each changelog or union file that git merges cleanly, the first guess in the result.
+  package var guesses: [String] = []
 
   package init(tip: ObjectID, tree: ObjectID, conflicts: [String] = [], conflictEntries: [String] = []) {
     (self.tip, self.tree, self.conflicts, self.conflictEntries) = (tip, tree, conflicts, conflictEntries)

@@ -92,6 +92,7 @@ struct CandidateBuilder: Sendable {
     guard let regenerated = try regenerateConflicts(of: merge) else { return merge }
     var resolved = Merge(tip: tip, tree: regenerated)
     resolved.keptBoth = merge.keptBoth
+    resolved.guesses = merge.guesses
     return resolved
   }
 

@@ -21,12 +21,20 @@ struct UnionFiles {
     var updates: [String] = []
     let files = Dictionary(grouping: try unionEntries(of: command), by: \.afterTab)
     for (path, entries) in files.sorted(by: { $0.key < $1.key }) where !merge.conflicts.contains(path) {
-      guard let mode = try mode(of: path, in: merge.tree), let result = try fileMerge(of: entries, at: path) else {
+      guard let mode = try mode(of: path, in: merge.tree), let (base, ours, theirs) = try versions(in: entries) else {
         // Git's result stays, and may have interleaved the two sides.
         merge.keptBoth.append(path)
         continue
       }
-      if result.conflictCount > 0 { merge.keptBoth.append(path) }
+      let format = DocumentFormat(fileName: path)
+      let result = FileMerge(base: base, ours: ours, theirs: theirs, format: format, style: .bothBlocks)
+      if result.conflictCount > 0 {
+        merge.keptBoth.append(path)
+      } else if result.isCleanInGit, let base,
+        let guess = FileMerge.guesses(base: base, ours: ours, theirs: theirs, format: format).first
+      {
+        merge.guesses.append("\(path) \(guess)")
+      }
       let blob = try git.run(["hash-object", "-w", "--stdin"], input: result.text)
       updates.append("\(mode) \(blob)\t\(path)")
     }
@@ -76,7 +84,9 @@ struct UnionFiles {
   }
 
   /// Nil if a version is not UTF-8 text, or is too large.
-  private func fileMerge(of entries: [String], at path: String) throws(WorkspaceError) -> FileMerge? {
+  private func versions(in entries: [String]) throws(WorkspaceError) -> (
+    base: UTF8String?, ours: UTF8String, theirs: UTF8String
+  )? {
     var texts: [Substring: UTF8String] = [:]
     for entry in entries {
       // The format is "MODE BLOB STAGE\tPATH".
@@ -88,8 +98,7 @@ struct UnionFiles {
       texts[fields[2]] = text
     }
     guard let ours = texts["2"], let theirs = texts["3"] else { return nil }
-    return FileMerge(
-      base: texts["1"], ours: ours, theirs: theirs, format: DocumentFormat(fileName: path), style: .bothBlocks)
+    return (texts["1"], ours, theirs)
   }
 
   /// Nil if git cannot find the file, because its real name is not UTF-8.

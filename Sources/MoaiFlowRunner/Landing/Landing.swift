@@ -135,6 +135,9 @@ struct Landing: Sendable {
     if !candidate.merge.keptBoth.isEmpty {
       attempt.progress.note("\(attempt.title): \(UnionFiles.warning(about: candidate.merge.keptBoth))", tone: .warning)
     }
+    for guess in candidate.merge.guesses {
+      attempt.progress.note("\(attempt.title): \(guess); read the result", tone: .warning)
+    }
     guard let task = attempt.task else { return }
     result.size = try await onThread { try attempt.git.size(of: candidate.commit, since: candidate.merge.tip) }
     result.files = candidate.changes.prefix(RunnerLimits.listLength).map { $0.path.shortened(bytes: 200) }

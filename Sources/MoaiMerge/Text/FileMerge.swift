@@ -12,6 +12,8 @@ package struct FileMerge {
 
   package let text: [UInt8]
   package let conflictCount: Int
+  /// Whether git would merge the file without a conflict.
+  package let isCleanInGit: Bool
 
   /// A file's content, or nil if it is binary, is not UTF-8, or has more than 16 MiB.
   package static func text(of bytes: [UInt8]) -> UTF8String? {
@@ -33,6 +35,7 @@ package struct FileMerge {
     let table = LineTable(expectingBytes: ours.count)
     var diff = SequenceDiff()
     let plain = PlainMerge(conventions.texts.map(table.lines), diff: &diff).draft(in: table)
+    isCleanInGit = plain.conflicts.isEmpty
     let options = TextOptions(
       format: format, trust: style == .bothBlocks ? .intent : format == .text ? .lines : .format, refusesGuesses: true,
       acceptsPlainMerge: true, budget: MergeBudget(forBytes: max(ours.count, theirs.count)))
@@ -55,6 +58,20 @@ package struct FileMerge {
     }
     text = draft.text(withMarkersOfSize: size, conventions: conventions)
     conflictCount = draft.conflicts.count
+  }
+
+  /// The guesses in a file that merges without a conflict.
+  ///
+  /// A file merge accepts what git merges cleanly, so that it never stops a merge which works without it. The caller
+  /// should warn of these instead.
+  package static func guesses(
+    base: UTF8String, ours: UTF8String, theirs: UTF8String, format: DocumentFormat, rules: MergeRules = MergeRules()
+  ) -> [CombinedChange] {
+    var merger = Merger(sameChange: .accept) { _ in nil }
+    merger.rules = rules
+    merger.format = format
+    merger.isFormatUnknown = format == .text
+    return merger.outcome(.string(base), .string(ours), .string(theirs)).combined
   }
 
   /// Merges a JSON file as its value. Nil unless each version parses, or is an empty base.

@@ -35,20 +35,12 @@ struct MergeDriver {
       style: .markers(size: markerSize), rules: rules)
     try MergeDriver.write(merge.text, to: ours)
     if merge.conflictCount == 0, original.count > 0 {
-      warnOfGuesses(base: original, ours: first, theirs: second, rules: rules)
+      let format = DocumentFormat(fileName: path)
+      for guess in FileMerge.guesses(base: original, ours: first, theirs: second, format: format, rules: rules) {
+        Terminal.writeError("warning: \(path) \(guess); read the result")
+      }
     }
     return merge.conflictCount
-  }
-
-  /// The driver accepts what git merges cleanly, so that it never stops a merge which works without it.
-  private func warnOfGuesses(base: UTF8String, ours: UTF8String, theirs: UTF8String, rules: MergeRules) {
-    var merger = Merger(sameChange: .accept) { _ in nil }
-    merger.rules = rules
-    merger.format = DocumentFormat(fileName: path)
-    merger.isFormatUnknown = merger.format == .text
-    for guess in merger.outcome(.string(base), .string(ours), .string(theirs)).combined {
-      Terminal.writeError("warning: \(path) \(guess); read the result")
-    }
   }
 
   /// Merges a file that has another encoding, or is too large, by lines.
