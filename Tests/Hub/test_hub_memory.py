@@ -151,6 +151,20 @@ def test_a_limited_hub_refuses_only_when_no_swarm_can_close():
         assert int(peak[1]) * 1024 < 256_000_000
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="SKIPPED: it needs RLIMIT_DATA")
+def test_the_systems_limit_admits_a_long_text_and_refuses_a_costly_list(tmp_path):
+    command = ["prlimit", f"--data={256 << 20}", os.environ["MOAI_FLOW"], "serve", "--data", tmp_path, "--port", "0"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as hub:
+        try:
+            with Hub(hub.stdout.readline().split()[-1], patience=0, timeout=120) as client:
+                state = client.swarm().join("ann").state
+                with pytest.raises(HubError, match="memory"):
+                    state.set("pairs", [[1, 2]] * 1_700_000)
+                assert state.set("text", "x" * 8_000_000).revision > 0
+        finally:
+            hub.terminate()
+
+
 @pytest.mark.parametrize("size", ["lots", "0", "1e9", "5TBs", "9" * 30, ""])
 def test_a_bad_size_is_refused(size, tmp_path):
     command = [os.environ["MOAI_FLOW"], "serve", "--data", tmp_path, "--port", "0", "--max-memory", size]

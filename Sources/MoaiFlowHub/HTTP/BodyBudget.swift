@@ -10,6 +10,10 @@ final class BodyBudget: Sendable {
   static let freeBytes = 64 << 10
   /// The memory that parsing, merging and storing a body take at their peak, for each of its bytes.
   private static let workFactor = 20
+  /// The same for a body that is one long string. A write of 8 MB was measured at 11.
+  private static let stringFactor = 12
+  /// The further memory for each value in a container, and for each line of a text.
+  private static let partBytes = 100
   /// Larger work has its own queue, so that it does not hold up ordinary documents.
   private static let largeWork = workFactor << 20
 
@@ -26,8 +30,34 @@ final class BodyBudget: Sendable {
   }
 
   /// The estimated memory for handling a body, or 0 for a small one.
-  static func workingBytes(of body: ByteBuffer) -> Int {
-    body.readableBytes > freeBytes ? body.readableBytes * workFactor : 0
+  ///
+  /// A limit that the user did not give the hub must refuse as little as possible, so the body's shape counts there.
+  static func workingBytes(of body: ByteBuffer, under limit: MemoryLimit?) -> Int {
+    guard body.readableBytes > freeBytes else { return 0 }
+    let most = body.readableBytes * workFactor
+    guard let limit, limit.source != .configuration else { return most }
+    return min(most, body.readableBytes * stringFactor + partBytes * partCount(of: body))
+  }
+
+  /// The commas and opening brackets outside the strings of a JSON text, and the escapes inside them.
+  private static func partCount(of json: ByteBuffer) -> Int {
+    json.withUnsafeReadableBytes { bytes in
+      var count = 0
+      var index = 0
+      var isInString = false
+      while index < bytes.count {
+        switch bytes[index] {
+        case UInt8(ascii: "\""): isInString.toggle()
+        case UInt8(ascii: "\\"):
+          count += 1
+          index += 1
+        case UInt8(ascii: ","), UInt8(ascii: "["), UInt8(ascii: "{"): if !isInString { count += 1 }
+        default: break
+        }
+        index += 1
+      }
+      return count
+    }
   }
 
   func lane(for workingBytes: Int) -> WeightedSemaphore { workingBytes > Self.largeWork ? largeLane : ordinaryLane }

@@ -18,7 +18,7 @@ extension HubContext {
     if let name, route.method == .get, caller.token?.agent != nil, contact?.isCurrent ?? true {
       _ = try? await swarms.swarm(name)
     }
-    let cost = BodyBudget.workingBytes(of: body)
+    let cost = BodyBudget.workingBytes(of: body, under: swarms.memory?.limit)
     if cost > 0 { try await admitWork(of: cost) }
     defer { if cost > 0 { finishWork(of: cost) } }
     if let memory = swarms.memory, route.method != .get, memory.growthRefusal != nil { await swarms.freeMemory() }
