@@ -3,11 +3,11 @@ import GRDB
 import MoaiFlow
 import Synchronization
 
-/// The one writer of a file. Callers queue; whatever has queued while a commit was under way goes into the next one.
+/// The only writer of a file. The appends that arrive during a commit share the next one.
 ///
-/// An fsync costs about as much as inserting ten rows, so concurrent appends of all swarms share transactions: up to
-/// ``largestTransaction``. Raising it makes bulk loads a little faster and everybody else's wait longer. The queue is as
-/// long as there are callers waiting. All work runs on a dispatch queue of its own, never on the cooperative pool.
+/// An fsync costs about as much as inserting ten rows, so concurrent appends of all swarms share transactions, up to
+/// ``largestTransaction``. Raising it makes bulk loads a little faster, and other callers wait longer. The queue has
+/// one job for each waiting caller. All work runs on its own dispatch queue, except for ``InlineCommits``.
 final class CommitQueue: Sendable {
   static let largestTransaction = (entries: 4_096, bytes: 8 << 20)
 
@@ -30,6 +30,7 @@ final class CommitQueue: Sendable {
   private let thread = DispatchQueue(label: "moaiflow.sqlite.writer")
   private let tails = CommittedTails()
   private let commits: DurableCommits
+  let inlineCommits = InlineCommits()
 
   init(pool: DatabasePool, path: String, now: @escaping @Sendable () -> Int64) {
     self.pool = pool
@@ -106,7 +107,7 @@ final class CommitQueue: Sendable {
     }
   }
 
-  // MARK: - On the writer's thread
+  // MARK: - Committing
 
   private func enqueue(_ job: Job, isLast: Bool = false) -> Bool {
     let (isQueued, mustStart) = waiting.withLock { waiting in
@@ -116,8 +117,23 @@ final class CommitQueue: Sendable {
       defer { waiting.isDraining = true }
       return (true, !waiting.isDraining)
     }
-    if mustStart { thread.async { self.drain() } }
-    return isQueued
+    guard mustStart else { return isQueued }
+    if case .append(let append) = job, append.isSmall, inlineCommits.borrowThread({ commitFirst(append) }) {
+      return true
+    }
+    thread.async { self.drain() }
+    return true
+  }
+
+  /// Commits the append at the front of the queue, and leaves later jobs to the writer's thread.
+  private func commitFirst(_ append: PendingAppend) {
+    commit([append], with: nil)
+    let hasMore = waiting.withLock { waiting in
+      waiting.jobs.removeFirst()
+      waiting.isDraining = !waiting.jobs.isEmpty
+      return waiting.isDraining
+    }
+    if hasMore { thread.async { self.drain() } }
   }
 
   private func drain() {
@@ -172,6 +188,7 @@ final class CommitQueue: Sendable {
 
   private func commit(_ appends: [PendingAppend], with tidying: PendingTidying?) {
     var tidied: Bool?
+    let start = ContinuousClock.now
     let outcome = commit { transaction in
       tidied = try tidying?.body(&transaction)
       let appendedAt = self.now()
@@ -179,6 +196,7 @@ final class CommitQueue: Sendable {
         try append.insert(at: appendedAt, in: &transaction)
       }
     }
+    inlineCommits.note(.now - start)
     switch outcome {
     case .success(let results):
       for (append, result) in zip(appends, results) { append.continuation.resume(returning: result) }
@@ -233,6 +251,10 @@ private struct PendingAppend: Sendable {
     self.entries = entries.prefix(count)
     self.bytes = bytes
     self.continuation = continuation
+  }
+
+  var isSmall: Bool {
+    entries.count <= InlineCommits.largestAppend.entries && bytes <= InlineCommits.largestAppend.bytes
   }
 
   /// A swarm that is gone, or whose log is damaged, fails only its own appends; every other error fails the transaction.

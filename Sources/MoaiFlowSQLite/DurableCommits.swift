@@ -1,3 +1,4 @@
+import Foundation
 import GRDB
 import MoaiFlow
 import Synchronization
@@ -67,9 +68,10 @@ final class DurableCommits: Sendable {
     return value
   }
 
-  /// A file that was deleted or moved away is still written, and gone when the process ends.
+  /// Refuses a commit to a file that was deleted or moved, because it would be lost when the process ends.
   private func requirePlace(_ db: Database) throws(JournalError) {
-    let isLogGone = (SQLiteFile(.log, of: db.sqliteConnection)?.size ?? 0) > 0 && !FileState(path: path + "-wal").exists
+    // After a `stat`, Linux 6.13 and later give the file's next write a new time, which the flush must then write too.
+    let isLogGone = access(path + "-wal", F_OK) != 0 && (SQLiteFile(.log, of: db.sqliteConnection)?.size ?? 0) > 0
     if isLogGone || SQLiteFile(.database, of: db.sqliteConnection)?.hasMoved == true {
       throw .failed("\(path) was deleted, moved or replaced while it was open; start the program again")
     }

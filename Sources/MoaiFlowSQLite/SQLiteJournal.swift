@@ -128,6 +128,10 @@ public final class SQLiteJournal: Journal {
   }
 }
 
+extension SQLiteJournal: LocalJournal {
+  package var isQuick: Bool { (try? file.writer())?.inlineCommits.isQuick ?? false }
+}
+
 extension SQLiteJournal: ErasingJournal {
   /// The store erases leftovers when it opens a journal.
   package var hasUnerasedBytes: Bool { false }

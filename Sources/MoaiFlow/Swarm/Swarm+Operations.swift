@@ -124,7 +124,9 @@ extension Swarm {
         guard Swarm.treatsCancellationAsTimeout else { throw abandon(&operation, .cancelled) }
         event = .abandoned
       case .append(let entry, let readsBack):
-        guard let stopped = machine.stopped else { return .writing(enqueue(entry, readsBack: readsBack)) }
+        guard let stopped = machine.stopped else {
+          return .writing(await commitIfIdle { enqueue(entry, readsBack: readsBack) })
+        }
         event = .failed(stopped)
       case .read:
         let replays = operation.isQuestion ? queryReplays : commandReplays

@@ -29,31 +29,50 @@ extension Swarm {
 
   // MARK: Group commit
 
+  /// Calls `queue` to queue entries. If the swarm is idle, the caller also writes them, instead of waking a task that
+  /// does (decision 0027).
+  func commitIfIdle<Queued>(_ queue: () -> Queued) async -> Queued {
+    guard !writing.isTaken, machine.doubt == nil, localJournal?.isQuick == true else { return queue() }
+    writing.begin()
+    let queued = queue()
+    await writeBatch()
+    // The caller must not wait for the entries of later callers.
+    if machine.queue.pending.isEmpty { writing.end() } else { Task { await self.writePending() } }
+    return queued
+  }
+
   func writePending() async {
-    while !machine.queue.pending.isEmpty {
-      // Resolve an uncertain append first. The new batch would otherwise land either after it or in its place.
-      var obstacle: JournalError?
-      do throws(JournalError) { try await endDoubt() } catch { obstacle = error }
-      // Reading `machine` outside a step would copy it.
-      if step({ $0.hasPaused }), await hasPeer() { step { $0.noteService() } }
-      let (batch, began) = step { ($0.takeBatch(), $0.instant) }
-      guard !batch.isEmpty else { break }
-      do throws(JournalError) {
-        if let obstacle { throw obstacle }
-        let appended = try await journal.append(batch.map(\.payload))
-        step { machine in
-          machine.noteWriting(nil, of: batch.prefix(appended.count))
-          machine.noteClocks(began: began, appendedAt: appended.appendedAt)
-        }
-        try await finish(batch, appended, began: began.monotonic)
-      } catch {
-        step { $0.noteWriting(error, of: batch) }
-        if case .uncertain(let what) = error { await settleByReading(what) } else { step { $0.settle(after: error) } }
-      }
-      saveCheckpointIfDue()
-      if batch.count >= Swarm.crowd, options.writersPatience > .zero { await expectWriters(batch.count) }
+    while case let count = await writeBatch(), count > 0 {
+      if count >= Swarm.crowd, options.writersPatience > .zero { await expectWriters(count) }
     }
     writing.end()
+  }
+
+  /// Appends and applies the next batch, and returns its size. The caller must hold ``writing``.
+  @discardableResult
+  private func writeBatch() async -> Int {
+    guard !machine.queue.pending.isEmpty else { return 0 }
+    // Resolve an uncertain append first. The new batch would otherwise land either after it or in its place.
+    var obstacle: JournalError?
+    do throws(JournalError) { try await endDoubt() } catch { obstacle = error }
+    // Reading `machine` outside a step would copy it.
+    if step({ $0.hasPaused }), await hasPeer() { step { $0.noteService() } }
+    let (batch, began) = step { ($0.takeBatch(), $0.instant) }
+    guard !batch.isEmpty else { return 0 }
+    do throws(JournalError) {
+      if let obstacle { throw obstacle }
+      let appended = try await journal.append(batch.map(\.payload))
+      step { machine in
+        machine.noteWriting(nil, of: batch.prefix(appended.count))
+        machine.noteClocks(began: began, appendedAt: appended.appendedAt)
+      }
+      try await finish(batch, appended, began: began.monotonic)
+    } catch {
+      step { $0.noteWriting(error, of: batch) }
+      if case .uncertain(let what) = error { await settleByReading(what) } else { step { $0.settle(after: error) } }
+    }
+    saveCheckpointIfDue()
+    return batch.count
   }
 
   /// The batch size from which the loop waits for writers to return. Lowering it makes a few agents wait for each

@@ -20,6 +20,8 @@ public actor Swarm {
   public nonisolated let volatileMemory: VolatileMemory
 
   let journal: any Journal
+  /// The same journal, if it can commit on a caller's thread.
+  let localJournal: (any LocalJournal)?
   let options: SwarmOptions
   /// Only ``step(_:)`` may change it.
   private(set) var machine: SwarmMachine
@@ -59,6 +61,7 @@ public actor Swarm {
   private init(_ machine: SwarmMachine, _ journal: any Journal) {
     self.machine = machine
     self.journal = journal
+    localJournal = journal as? any LocalJournal
     (name, epoch, options, alarm) = (machine.name, machine.epoch, machine.options, Alarm(clock: machine.options.clock))
     (queryReplays, commandReplays) = (ReplaySemaphore(machine.options), ReplaySemaphore(machine.options))
     let coordinator = SwarmCoordinator()
