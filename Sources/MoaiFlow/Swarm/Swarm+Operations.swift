@@ -14,10 +14,6 @@ extension Swarm {
     case done(Answer)
     /// The operation's entry has been queued.
     case writing(Promise<Result<Aftermath, SwarmError>>)
-
-    var promise: Promise<Result<Aftermath, SwarmError>>? {
-      if case .writing(let promise) = self { promise } else { nil }
-    }
   }
 
   /// Runs an operation's steps, and does the I/O and waiting between them.
@@ -25,14 +21,17 @@ extension Swarm {
   /// It awaits appends outside the actor. Many callers do so at once, and most need no further step, so they would
   /// queue for the actor in vain.
   ///
-  /// - Parameter limit: the total time that the operation may wait for events.
+  /// - Parameters:
+  ///   - limit: the total time that the operation may wait for events.
+  ///   - first: the result of the operation's entry, if it has already taken its first step.
   nonisolated func drive<Local: LocalOperation>(
-    _ initial: Local, waiting limit: Duration = .zero, clock: any Clock<Duration> = .continuous
+    _ initial: Local, waiting limit: Duration = .zero, clock: any Clock<Duration> = .continuous,
+    from first: OperationEvent = .begun
   ) async throws(SwarmError) -> Local.Answer {
     var operation = initial
     let timeout = limit > .zero ? Timeout(limit, clock) : nil
     defer { timeout?.end() }
-    var event = OperationEvent.begun
+    var event = first
     var (mayBeCausedByLag, known) = (true, Revision(0))
     while true {
       do throws(SwarmError) {
@@ -58,38 +57,6 @@ extension Swarm {
         (operation, event, mayBeCausedByLag) = (initial, .begun, false)
       }
     }
-  }
-
-  /// Performs independent requests, and returns their results in order. All entries are queued before any is awaited,
-  /// so that they share one commit.
-  package func perform(each requests: [Request]) async -> [Result<Outcome, SwarmError>] {
-    var queued: [Promise<Result<Aftermath, SwarmError>>?] = []
-    var known = Revision(0)
-    for request in requests {
-      var operation = RequestOperation(request, id: request.id ?? options.makeCommandID())
-      let progress = try? await proceed(with: &operation, .begun, nil, .continuous, since: &known)
-      queued.append(progress?.promise)
-    }
-    return await results(of: requests, queued)
-  }
-
-  /// A request that queued no entry is a retry, was rejected, or has values to merge or validate. It runs again
-  /// by itself, because that also checks whether this hub lags behind the journal.
-  private nonisolated func results(
-    of requests: [Request], _ queued: [Promise<Result<Aftermath, SwarmError>>?]
-  ) async -> [Result<Outcome, SwarmError>] {
-    var results: [Result<Outcome, SwarmError>] = []
-    results.reserveCapacity(requests.count)
-    for (request, promise) in zip(requests, queued) {
-      if let result = await promise?.value.map(\.outcome), (try? result.get())?.result.needsValidation != true {
-        results.append(result)
-      } else {
-        do throws(SwarmError) { results.append(.success(try await perform(request))) } catch {
-          results.append(.failure(error))
-        }
-      }
-    }
-    return results
   }
 
   /// Runs steps until one yields a result or an entry. It must not suspend between a step and its wait, or it could
@@ -155,7 +122,7 @@ extension Swarm {
   }
 
   @inline(never)  // Keeps the caller's async frame small.
-  private func advance<Local: LocalOperation>(
+  func advance<Local: LocalOperation>(
     _ operation: inout Local, _ event: OperationEvent
   ) throws(SwarmError) -> OperationStep<Local.Answer> {
     try step { (machine) throws(SwarmError) in try operation.step(event, in: &machine) }

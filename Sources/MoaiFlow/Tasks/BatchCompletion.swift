@@ -34,6 +34,12 @@ public struct CompletionReceipt: Sendable, Hashable {
   public let keys: [KeyResult]
 }
 
+/// The results of a batch completion, and the leases of its ``NextClaim``.
+package struct BatchReceipt: Sendable {
+  package let results: [Result<CompletionReceipt, SwarmError>]
+  package let leases: [Lease]
+}
+
 extension TaskAllocator {
   /// Completes 1 to 1,000 tasks in one request. Each completion succeeds or fails by itself.
   ///
@@ -43,13 +49,13 @@ extension TaskAllocator {
   public func complete(
     _ completions: [CompletionRequest], id: CommandID? = nil
   ) async throws(SwarmError) -> [Result<CompletionReceipt, SwarmError>] {
-    try await complete(completions, id: id, formPrefix: nil)
+    try await complete(completions, then: nil, id: id).results
   }
 
   /// - Parameter formPrefix: the HTTP method and path before a task's ID. See ``Request/form``.
   package func complete(
-    _ completions: [CompletionRequest], id: CommandID?, formPrefix: String?
-  ) async throws(SwarmError) -> [Result<CompletionReceipt, SwarmError>] {
+    _ completions: [CompletionRequest], then claim: NextClaim?, id: CommandID?, formPrefix: String? = nil
+  ) async throws(SwarmError) -> BatchReceipt {
     guard 1...ListLimit.completions ~= completions.count else {
       throw .invalid(field: "/completions", "must have at least one completion, and at most \(ListLimit.completions)")
     }
@@ -59,22 +65,47 @@ extension TaskAllocator {
         form: formPrefix.map { "\($0)\(completion.token.task)/complete" },
         body: .task(completion.command, writes: completion.writes))
     }
-    let operation = SwarmOperation<[Result<CompletionReceipt, SwarmError>]>(
-      runLocally: { swarm throws(SwarmError) in try await swarm.complete(completions.map(\.token.task), by: requests) },
+    let operation = SwarmOperation<BatchReceipt>(
+      runLocally: { swarm throws(SwarmError) in
+        let next = try claim?.operation(as: agent, via: via, id: id ?? swarm.options.makeCommandID())
+        return try await swarm.complete(completions.map(\.token.task), by: requests, then: next)
+      },
       request: {
-        let fields = WireFields(["completions": .array(completions.map(\.json))])
+        let fields = WireFields(["completions": .array(completions.map(\.json)), "claim": claim?.json])
         return RemoteRequest.post("tasks", "complete", by: agent, fields).with(id)
-      }, decode: { .init(value: try $0.list("results", CompletionReceipt.result)) }, timeout: .zero,
-      isCancellable: false)
+      },
+      decode: { fields in
+        let leases = claim == nil ? [] : try fields.list("tasks", Lease.form.read)
+        return .init(value: BatchReceipt(results: try fields.list("results", CompletionReceipt.result), leases: leases))
+      }, timeout: .zero, isCancellable: false)
     return try await connection.run(operation)
   }
 }
 
 extension Swarm {
-  fileprivate nonisolated func complete(
-    _ tasks: [TaskID], by requests: [Request]
-  ) async throws(SwarmError) -> [Result<CompletionReceipt, SwarmError>] {
-    let outcomes = await perform(each: requests)
+  fileprivate nonisolated func complete(_ tasks: [TaskID], by requests: [Request], then claim: ClaimOperation?)
+    async throws(SwarmError) -> BatchReceipt
+  {
+    guard let claim else {
+      return BatchReceipt(results: try await receipts(of: tasks, await perform(each: requests)), leases: [])
+    }
+    let (outcomes, claimed) = await perform(each: requests, then: claim)
+    // The worker's next plain claim reports a permanent error. After an outage, it must repeat this request.
+    if case .failure(let error) = claimed, error.isOutage { throw error }
+    let leases = (try? claimed.get()) ?? []
+    do { return BatchReceipt(results: try await receipts(of: tasks, outcomes), leases: leases) } catch {
+      // The caller will not repeat the request, so it would never learn of its leases.
+      for lease in leases where !error.mayResolveItself {
+        let release = Request.Body.task(.release(lease.token))
+        _ = try? await perform(Request(author: requests[0].author, via: requests[0].via, body: release))
+      }
+      throw error
+    }
+  }
+
+  private nonisolated func receipts(of tasks: [TaskID], _ outcomes: [Result<Outcome, SwarmError>])
+    async throws(SwarmError) -> [Result<CompletionReceipt, SwarmError>]
+  {
     // The entry of a duplicate comes later than the one that completed the task.
     let ends = await endRevisions(of: tasks)
     var results: [Result<CompletionReceipt, SwarmError>] = []

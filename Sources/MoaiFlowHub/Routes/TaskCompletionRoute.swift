@@ -7,7 +7,10 @@ extension Route {
   static let batchCompletion = Route(
     .post, "\(swarm)/tasks/complete", "Complete several tasks; each completion succeeds or fails by itself",
     needs: .write,
-    takes: [.list("completions", of: JSONSchema.closed(TaskCommand.completionFields)).required, .author],
+    takes: [
+      .list("completions", of: JSONSchema.closed(TaskCommand.completionFields)).required,
+      JSONSchema.Field(name: "claim", schema: JSONSchema.closed(NextClaim.fields)), .author,
+    ],
     answers: [
       .list(
         "results",
@@ -17,7 +20,8 @@ extension Route {
           .record(
             "error", [.number("status").required, .text("field")] + Refusal.answered),
         ]
-      ).required
+      ).required,
+      .list("tasks", Lease.form.answered),
     ]
   ) { request, hub in
     let body = try request.object()
@@ -26,12 +30,16 @@ extension Route {
     let completions = try (body.elements("completions", atMost: ListLimit.completions) ?? []).map {
       try CompletionRequest(json: $0.value, at: $0.place)
     }
+    let claim = try body.optional("claim").map { try NextClaim(json: $0, at: body.place.appending("claim")) }
     let tasks = TaskAllocator(connection: try await hub.swarm(of: request), agent: author.agent, via: author.via)
     // The form is part of a request's hash. With the form of the single route, either route can retry a completion.
-    let results = try await tasks.complete(
-      completions, id: try request.commandID(of: author.agent),
+    let receipt = try await tasks.complete(
+      completions, then: claim, id: try request.commandID(of: author.agent),
       formPrefix: String(request.form.dropLast("complete".count)))
-    return .json(["results": .array(zip(completions, results).map { $0.response(to: $1) })])
+    var fields = WireFields()
+    fields.add("results", .array(zip(completions, receipt.results).map { $0.response(to: $1) }))
+    if claim != nil { fields.add("tasks", .array(receipt.leases.map(\.json))) }
+    return .json(fields.json)
   }
 }
 

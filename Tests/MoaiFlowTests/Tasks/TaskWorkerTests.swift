@@ -16,9 +16,11 @@ import Testing
   }
 
   private final class Network: ForwardingConnection {
-    enum State { case up, down, restarting, losingResponses, hanging, denying }
+    enum State { case up, down, restarting, losingResponses, hanging, denying, old }
     let base: any SwarmConnection
     let failures = Log<State>()
+    /// The paths of the requests about tasks.
+    let paths = Log<String>()
     private let state = Mutex(State.up)
 
     init(_ base: Swarm) { self.base = base }
@@ -29,14 +31,17 @@ import Testing
       let before = state.withLock { $0 }
       // Only the commands count, and not the reads of the agent's status.
       if before != .up, Value.self == Outcome.self { failures.add(before) }
+      let request = try? operation.request()
+      if let request, request.path.first == "tasks" { paths.add(request.path.joined(separator: "/")) }
       switch before {
+      case .old where request?.body?["claim"] != nil: throw .invalid(field: "/claim", "there is no such field here")
       case .down: throw .unreachable("down")
       case .restarting: throw .closed
       case .denying: throw .denied("revoked")
       case .hanging:
         try? await ManualClock().sleep(for: .seconds(1))
         throw .cancelled
-      case .up, .losingResponses:
+      case .up, .losingResponses, .old:
         let value = try await base.run(operation)
         if state.withLock({ $0 == .losingResponses }) { throw .outcomeUnknown("lost") }
         return value
@@ -247,12 +252,40 @@ import Testing
     #expect(try await record(task).attempt == (stops ? 0 : 1))
   }
 
+  @Test(arguments: [false, true])
+  func aTaskCostsOneRequestUnlessTheHubIsOld(isOld: Bool) async throws {
+    for number in 1...5 { try await alice.add(payload: number) }
+    if isOld { network.become(.old) }
+    try await bob.work(on: Int.self, untilEmpty: true, options: options) { _, _ in }
+    #expect(network.paths.all.count { $0 == "tasks/complete" } == (isOld ? 1 : 5))
+    #expect(network.paths.all.count { $0 == "tasks/claim" } == (isOld ? 6 : 2))
+    #expect(try await swarm.tasks.list(in: .completed).tasks.count == 5)
+    #expect(errors.all.isEmpty)
+  }
+
+  @Test(arguments: [false, true])
+  func aCompletionWhoseResponseIsLostLosesNoLease(stops: Bool) async throws {
+    try await alice.add(payload: 1)
+    let task = try await alice.add(payload: 2)
+    let worker = start()
+    try await waitForHandlers()
+    network.become(.losingResponses)
+    finishHandlers()
+    try await eventually { !errors.all.isEmpty }
+    if stops { worker.cancel() }
+    network.become(.up)
+    try await advance { try await record(task).state == (stops ? .ready : .completed) }
+    await stop(worker)
+    #expect(try await record(task).attempt == (stops ? 0 : 1))
+  }
+
   @Test func aCancelledWorkerFinishesItsTasksAndClaimsNoMore() async throws {
     for number in 1...2 { try await alice.add(payload: number) }
     let worker = start()
     try await waitForHandlers()
     await stop(worker)
     #expect(try await swarm.tasks.list().tasks.map(\.record.state) == [.completed, .ready])
+    #expect(!network.paths.all.contains("tasks/complete"))
   }
 
   @Test mutating func aTaskThatOutlastsTheGracePeriodIsReleased() async throws {

@@ -2,6 +2,15 @@
 struct TaskAttempt: Sendable {
   typealias Handler = @Sendable (Lease) async throws -> StateValue?
 
+  /// Takes the task that an attempt claims together with its completion.
+  protocol Successor: Sendable {
+    /// Nil if the worker claims nothing now.
+    var nextClaim: NextClaim? { get }
+    func start(_ leases: [Lease], renewingAtOnce: Bool) async
+    /// Notes that the hub completes tasks only without a claim.
+    func stopCombining()
+  }
+
   /// The first event decides the attempt's outcome.
   private enum Event {
     case handlerEnded(Result<StateValue?, any Error>)
@@ -30,12 +39,12 @@ struct TaskAttempt: Sendable {
   /// Returns once the swarm knows the outcome, or the calling task is cancelled.
   ///
   /// - Returns: The delay before the task's next attempt, if this attempt failed and the task waits for another.
-  func run(_ handler: @escaping Handler, renewingAtOnce: Bool) async -> Duration? {
+  func run(_ handler: @escaping Handler, renewingAtOnce: Bool, then successor: some Successor) async -> Duration? {
     // Renewals continue while the outcome is reported, which can take long.
     let renewals = Task { await keepLease(renewingAtOnce: renewingAtOnce) }
     defer { renewals.cancel() }
     switch await supervise(handler) {
-    case .handlerEnded(.success(let result)): return await complete(with: result)
+    case .handlerEnded(.success(let result)): return await complete(with: result, then: successor)
     case .handlerEnded(.failure(let error)): return await fail(with: error)
     case .timedOut(let limit): return await fail(with: AttemptFailure("the handler did not finish within \(limit)"))
     case .interrupted: await release()
@@ -121,9 +130,15 @@ struct TaskAttempt: Sendable {
 
   // MARK: Reporting
 
-  private func complete(with result: StateValue?) async -> Duration? {
+  private func complete(with result: StateValue?, then successor: some Successor) async -> Duration? {
     do throws(SwarmError) {
-      _ = try await send { id throws(SwarmError) in try await tasks.complete(lease.token, result: result, id: id) }
+      let claim = successor.nextClaim
+      if let claim, let receipt = await complete(with: result, claiming: claim, for: successor) {
+        _ = try receipt.get()
+      } else {
+        _ = try await send { id throws(SwarmError) in try await tasks.complete(lease.token, result: result, id: id) }
+        if claim != nil { successor.stopCombining() }
+      }
     } catch .refused(.task(.wrongState(_, .completed))) {
       // The handler has completed the task itself, for example with writes.
     } catch .refused(.task(let refusal)) {
@@ -134,6 +149,21 @@ struct TaskAttempt: Sendable {
       return await fail(with: error)
     }
     return nil
+  }
+
+  /// Nil if the whole request failed, as it does at a hub before release 0.8.0.
+  private func complete(with result: StateValue?, claiming claim: NextClaim, for successor: some Successor) async
+    -> Result<CompletionReceipt, SwarmError>?
+  {
+    var tries = 0
+    let receipt = try? await send { id throws(SwarmError) in
+      tries += 1
+      return try await tasks.complete([CompletionRequest(lease.token, result: result)], then: claim, id: id)
+    }
+    guard let receipt else { return nil }
+    // The lease of a repeated claim may be almost over.
+    await successor.start(receipt.leases, renewingAtOnce: tries > 1)
+    return receipt.results.first
   }
 
   private func fail(with error: any Error) async -> Duration? {

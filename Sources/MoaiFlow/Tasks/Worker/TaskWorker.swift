@@ -1,4 +1,8 @@
+import Synchronization
+
 /// Claims tasks while it has free slots, and starts a ``TaskAttempt`` for each.
+///
+/// An attempt that completes its task claims the next task for its slot in the same request.
 actor TaskWorker {
   /// After an outage, a claim is repeated unchanged to get any leases whose response was lost.
   private struct Claim {
@@ -28,6 +32,8 @@ actor TaskWorker {
   private var retries: [TaskID: Timeout] = [:]
   /// Woken when an attempt ends.
   private var waiter = Waiter()
+  private let isStopping = Atomic(false)
+  private let combinesClaims = Atomic(true)
 
   init(
     _ tasks: TaskAllocator, capability: String? = nil, concurrency: Int, untilEmpty: Bool, options: WorkerOptions,
@@ -49,7 +55,14 @@ actor TaskWorker {
       heartbeats.cancel()
       for retry in retries.values { retry.end() }
     }
-    do { try await claimTasks() } catch {
+    let failure = await withTaskCancellationHandler {
+      do throws(SwarmError) { try await claimTasks() } catch { return error as SwarmError? }
+      return nil
+    } onCancel: {
+      isStopping.store(true, ordering: .relaxed)
+    }
+    if let error = failure {
+      isStopping.store(true, ordering: .relaxed)
       // The caller may be cancelled, so the shutdown needs its own task. A closed swarm accepts no more results.
       await Task { await shutDown(gracePeriod: error == .closed ? .zero : options.gracePeriod) }.value
       throw error
@@ -96,15 +109,8 @@ actor TaskWorker {
     unansweredClaim = claim
     let leases = try await send(claim, waiting: limit)
     unansweredClaim = nil
-    for lease in leases {
-      retries.removeValue(forKey: lease.task)?.end()
-      if Task.isCancelled {
-        release(lease)
-      } else {
-        // The lease of a repeated claim may be almost over.
-        hold(lease) { [handler] in await $0.run(handler, renewingAtOnce: isRepeated) }
-      }
-    }
+    // The lease of a repeated claim may be almost over.
+    start(leases, renewingAtOnce: isRepeated)
     return leases.count
   }
 
@@ -180,4 +186,25 @@ actor TaskWorker {
     defer { timeout.end() }
     for lease in (try? await request.value) ?? [] { release(lease) }
   }
+}
+
+extension TaskWorker: TaskAttempt.Successor {
+  nonisolated var nextClaim: NextClaim? {
+    guard combinesClaims.load(ordering: .relaxed), !isStopping.load(ordering: .relaxed) else { return nil }
+    return NextClaim(
+      count: 1, leaseMilliseconds: options.lease.milliseconds, separatesFiles: true, capability: capability)
+  }
+
+  func start(_ leases: [Lease], renewingAtOnce: Bool) {
+    for lease in leases {
+      retries.removeValue(forKey: lease.task)?.end()
+      if isStopping.load(ordering: .relaxed) {
+        release(lease)
+      } else {
+        hold(lease) { [handler] in await $0.run(handler, renewingAtOnce: renewingAtOnce, then: self) }
+      }
+    }
+  }
+
+  nonisolated func stopCombining() { combinesClaims.store(false, ordering: .relaxed) }
 }
