@@ -41,6 +41,29 @@ public struct StateTransaction: ~Copyable, Sendable {
     try await read(key, path: path)?.decoded(as: type)
   }
 
+  /// Returns the same part of several keys, in their order. It reads them from one snapshot, with one request.
+  ///
+  ///     let balances = try await tx.readMany(["ann", "bob"], path: "/balance")
+  ///
+  /// Later reads and edits of these parts need no request. More than 100 keys or 4 MiB of values need further requests,
+  /// and are still consistent.
+  @discardableResult
+  public nonisolated(nonsending) mutating func readMany(_ keys: [String], path: String = "") async throws(SwarmError)
+    -> [StateValue?]
+  {
+    let path = try DocumentPath(checking: path)
+    let keys = try keys.map { name throws(SwarmError) in try StateKey(checking: name) }
+    try await open(keys, at: path)
+    return keys.map { drafts[$0]?.value(at: path) }
+  }
+
+  /// Returns the same part of several keys as values of your own type. See ``readMany(_:path:)``.
+  public nonisolated(nonsending) mutating func readMany<Value: Decodable>(
+    _ keys: [String], path: String = "", as type: Value.Type
+  ) async throws(SwarmError) -> [Value?] {
+    try await readMany(keys, path: path).map { value throws(SwarmError) in try value?.decoded(as: type) }
+  }
+
   /// Changes a part as JSON, and returns the closure's result. Nil is an absent part.
   @discardableResult
   public nonisolated(nonsending) mutating func edit<Result>(
@@ -110,26 +133,38 @@ public struct StateTransaction: ~Copyable, Sendable {
     if let failedCheck { throw failedCheck }
     let key = try StateKey(checking: name)
     let path = try DocumentPath(checking: text)
-    var draft = drafts[key] ?? KeyDraft(key)
-    if let missing = draft.pathToRead(for: path) {
-      try draft.open(try await fetch(key, at: missing))
-      drafts[key] = draft
-    }
+    try await open([key], at: path)
     return (key, path)
   }
 
-  /// Returns a part that existed together with all earlier ones.
-  private nonisolated(nonsending) mutating func fetch(_ key: StateKey, at path: DocumentPath) async throws(SwarmError)
-    -> PartReading
+  private nonisolated(nonsending) mutating func open(_ keys: [StateKey], at path: DocumentPath) async throws(SwarmError)
+  {
+    if let failedCheck { throw failedCheck }
+    var seen: Set<StateKey> = []
+    var missing = keys.filter { seen.insert($0).inserted }.compactMap { key in
+      (drafts[key] ?? KeyDraft(key)).pathToRead(for: path).map { PartAddress(key, $0) }
+    }[...]
+    while !missing.isEmpty {
+      for reading in try await fetch(Array(missing.prefix(PartAddress.limit))).prefix(missing.count) {
+        let key = missing.removeFirst().key
+        var draft = drafts[key] ?? KeyDraft(key)
+        try draft.open(reading)
+        drafts[key] = draft
+      }
+    }
+  }
+
+  /// Returns the first parts, with values that existed together with those of all earlier reads.
+  private nonisolated(nonsending) mutating func fetch(_ parts: [PartAddress]) async throws(SwarmError) -> [PartReading]
   {
     if let cursor, drafts.count > StateTransaction.eagerlyConfirmedKeys {
-      let reading = try await connection.read(key, at: path, confirming: [])
-      if reading.holds(at: cursor) { return reading }
+      let readings = try await connection.read(parts, confirming: [])
+      if readings.allSatisfy({ $0.holds(at: cursor) }) { return readings }
     }
     do {
-      let reading = try await connection.read(key, at: path, confirming: checks)
-      cursor = reading.cursor
-      return reading
+      let readings = try await connection.read(parts, confirming: checks)
+      cursor = readings.first?.cursor
+      return readings
     } catch {
       if error.isFailedCheck { failedCheck = error }
       throw error

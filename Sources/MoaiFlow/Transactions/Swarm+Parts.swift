@@ -1,38 +1,89 @@
 import MoaiCRDT
 
+/// The part of a key that a transaction wants to read.
+package struct PartAddress: Sendable, Hashable {
+  /// The most parts in one request.
+  package static let limit = 100
+
+  let key: StateKey
+  let path: DocumentPath
+
+  package init(_ key: StateKey, _ path: DocumentPath) {
+    self.key = key
+    self.path = path
+  }
+}
+
 extension SwarmConnection {
-  /// Reads a part, and verifies checks in the same state.
-  package func read(_ key: StateKey, at path: DocumentPath, confirming checks: [WriteRequest])
-    async throws(SwarmError) -> PartReading
+  /// Reads parts from one state, and verifies checks in that state.
+  ///
+  /// - Returns: the first parts, and at least one. Large values and older hubs leave the others to the next call.
+  package func read(_ parts: [PartAddress], confirming checks: [WriteRequest]) async throws(SwarmError) -> [PartReading]
   {
-    let operation = SwarmOperation<PartReading>(
-      runLocally: { swarm throws(SwarmError) in try await swarm.part(of: key, at: path, confirming: checks) },
-      request: {
-        let body: StateValue = ["path": StateValue(path.description), "checks": .array(checks.map(\.json))]
-        return RemoteRequest(method: .post, path: ["state", key.description, "read"], body: body, isRead: true)
-      }, decode: { .init(value: try PartReading.form.read($0)) }, timeout: .zero, isCancellable: false)
-    return try await run(operation)
+    guard 1...PartAddress.limit ~= parts.count else {
+      throw .invalid(field: "/parts", "must have 1 to \(PartAddress.limit) parts, not \(parts.count)")
+    }
+    var operation = SwarmOperation<[PartReading]>(
+      runLocally: { swarm throws(SwarmError) in try await swarm.readings(of: parts, confirming: checks) },
+      request: { RemoteRequest(reading: parts, confirming: checks) },
+      decode: { fields in
+        .init(
+          value: parts.count == 1
+            ? [try PartReading.form.read(fields)] : try fields.list("parts", PartReading.form.read))
+      }, timeout: .zero, isCancellable: false)
+    guard parts.count > 1 else { return try await run(operation) }
+    // A hub before release 0.8.0 lacks the route. A real failure repeats itself in the single read.
+    operation.recover = { if case .engine(.failed) = $0 { [] } else { nil } }
+    let readings = try await run(operation)
+    return readings.isEmpty ? try await read([parts[0]], confirming: checks) : readings
+  }
+}
+
+extension RemoteRequest {
+  fileprivate init(reading parts: [PartAddress], confirming checks: [WriteRequest]) {
+    let checks = StateValue.array(checks.map(\.json))
+    guard parts.count > 1 else {
+      let body: StateValue = ["path": StateValue(parts[0].path.description), "checks": checks]
+      self.init(method: .post, path: ["state", parts[0].key.description, "read"], body: body, isRead: true)
+      return
+    }
+    let list: [StateValue] = parts.map { ["state_key": .string($0.key.name), "path": StateValue($0.path.description)] }
+    self.init(method: .post, path: ["read"], body: ["parts": .array(list), "checks": checks], isRead: true)
   }
 }
 
 extension Swarm {
-  fileprivate nonisolated func part(of key: StateKey, at path: DocumentPath, confirming checks: [WriteRequest])
-    async throws(SwarmError) -> PartReading
+  /// The bytes of values after which a read takes no further part.
+  private static let readingBytes = 4 << 20
+
+  fileprivate nonisolated func readings(of parts: [PartAddress], confirming checks: [WriteRequest])
+    async throws(SwarmError) -> [PartReading]
   {
-    guard path.segments.count <= ValueLimits.default.depth else {
-      throw .invalid(field: "/path", "must have at most \(ValueLimits.default.depth) segments")
+    if let index = parts.firstIndex(where: { $0.path.segments.count > ValueLimits.default.depth }) {
+      let field = parts.count == 1 ? "/path" : "/parts/\(index)/path"
+      throw .invalid(field: field, "must have at most \(ValueLimits.default.depth) segments")
     }
     let state = try await drive(
       ReadOperation { swarm throws(SwarmError) in
-        (read: swarm.snapshot(of: key), checked: try swarm.snapshots(for: checks), cursor: swarm.cursor)
+        (
+          read: parts.map { swarm.snapshot(of: $0.key) }, checked: try swarm.snapshots(for: checks),
+          cursor: swarm.cursor
+        )
       })
     for request in checks {
       guard let check = request.check, let snapshot = state.checked[request.key] else { continue }
       try await versions(of: snapshot).verify(check)
     }
-    let current = await versions(of: state.read).currentPart(at: path)
-    return PartReading(
-      key: key, path: current.part.path, value: current.part.value, expected: .digest(current.digest),
-      unchangedSince: state.read.unchangedSince, cursor: state.cursor)
+    var readings: [PartReading] = []
+    var bytes = 0
+    for (part, snapshot) in zip(parts, state.read) where bytes < Swarm.readingBytes {
+      let current = await versions(of: snapshot).currentPart(at: part.path)
+      if parts.count > 1 { bytes += part.path == .root ? snapshot.size : current.part.value?.encodedSize ?? 0 }
+      readings.append(
+        PartReading(
+          key: part.key, path: current.part.path, value: current.part.value, expected: .digest(current.digest),
+          unchangedSince: snapshot.unchangedSince, cursor: state.cursor))
+    }
+    return readings
   }
 }

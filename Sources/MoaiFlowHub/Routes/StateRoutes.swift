@@ -89,9 +89,24 @@ extension Route {
     ) { request, hub in
       let key = try request.stateKey()
       let body = try request.optionalObject()
-      let path = body.optional("path") == nil ? .root : try DocumentPath(checking: try body.text("path").string)
-      let reading = try await hub.swarm(of: request).read(key, at: path, confirming: try body.checks())
-      return .json(PartReading.form.json(of: reading))
+      let part = PartAddress(key, try body.partPath())
+      let readings = try await hub.swarm(of: request).read([part], confirming: try body.checks())
+      return .json(PartReading.form.json(of: readings[0]))
+    },
+    Route(
+      .post, "\(swarm)/read", "Read parts of several keys from one snapshot, and confirm earlier reads", needs: .read,
+      takes: [
+        .list("parts", of: JSONSchema.closed([.text("state_key").required, .text("path")])).required,
+        .list("checks", of: JSONSchema.check),
+      ], answers: [.list("parts", PartReading.form.answered).required]
+    ) { request, hub in
+      let body = try request.object()
+      let parts = try (body.elements("parts", atMost: PartAddress.limit) ?? []).map { json, place in
+        let fields = try WireObject(json, at: place, allowing: ["state_key", "path"])
+        return PartAddress(try fields.key(), try fields.partPath())
+      }
+      let readings = try await hub.swarm(of: request).read(parts, confirming: try body.checks())
+      return .json(["parts": .array(readings.map(PartReading.form.json))])
     },
     Route(
       .post, "\(swarm)/batch", "Write several keys in one entry", needs: .write, isConditional: true,
@@ -340,5 +355,12 @@ extension StateReading {
       problem.detail = "\(key): \(error.problem(with: section))"
       throw problem
     }
+  }
+}
+
+extension WireObject {
+  /// The field `path`, or the root if it is absent.
+  fileprivate func partPath() throws -> DocumentPath {
+    optional("path") == nil ? .root : try DocumentPath(checking: try text("path").string)
   }
 }

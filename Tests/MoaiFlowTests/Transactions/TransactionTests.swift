@@ -1,5 +1,6 @@
 import MoaiCRDT
 import MoaiFlowTesting
+import Synchronization
 import Testing
 
 @testable import MoaiFlow
@@ -45,6 +46,61 @@ import Testing
       if let second = try? await tx.read("twin") { pairs.append([first, second]) }
     }
     #expect(pairs == [[2, 2]])
+  }
+
+  /// Counts the requests, and can lack the route for several keys.
+  private final class Reads: ForwardingConnection {
+    let base: any SwarmConnection
+    let isOld: Bool
+    let count = Atomic(0)
+
+    init(_ base: Swarm, isOld: Bool) {
+      self.base = base
+      self.isOld = isOld
+    }
+
+    func run<Value>(_ operation: SwarmOperation<Value>) async throws(SwarmError) -> Value {
+      let path = (try? operation.request())?.path
+      if isOld, path == ["read"], let value = operation.recover(.engine(.failed("no such route"))) { return value }
+      if path?.last == "read" { count.add(1, ordering: .relaxed) }
+      return try await base.run(operation)
+    }
+  }
+
+  @Test(
+    "§4.20 several keys need one request, or more at the limits and at an older hub",
+    arguments: [(3, 1, false, 1), (250, 1, false, 3), (12, 500_000, false, 2), (3, 1, true, 3)])
+  func manyKeys(count: Int, bytes: Int, isOld: Bool, requests: Int) async throws {
+    let doc = try await DocumentBench(1)
+    let keys = (0..<count).map { "k\($0)" }
+    let value = StateValue(String(repeating: "x", count: bytes))
+    for key in keys.dropFirst() { try await doc.ann.set(key, to: value) }
+    let reads = Reads(doc.swarm, isOld: isOld)
+    try await StateSynchronizer(
+      connection: reads, coordinator: doc.swarm.coordinator, agent: try AgentID("ann"), via: nil
+    ).transact { tx in
+      let values = try await tx.readMany(keys + [keys[1]])
+      #expect(values == [StateValue?.none] + Array(repeating: value, count: count))
+      #expect(try await tx.readMany([]).isEmpty)
+      try await tx.set(keys[0], to: 7)
+      #expect(try await tx.readMany([keys[0]], as: Int.self) == [7])
+    }
+    #expect(reads.count.load(ordering: .relaxed) == requests)
+    #expect(try await doc.swarm.value(keys[0]) == 7)
+  }
+
+  @Test("§4.20 a read of several keys confirms the earlier reads, and checks each key")
+  func manyKeysAreChecked() async throws {
+    let doc = try await DocumentBench(1)
+    var runs: [[StateValue?]] = []
+    try await doc.ann.transact { tx in
+      let first = try await tx.read("doc")
+      if first == 1 { try await doc.ben.set("doc", to: 2) }
+      runs.append([first] + (try await tx.readMany(["a", "b"])))
+      if runs.count == 1 { try await doc.ben.set("b", to: 3) }
+      try await tx.set("a", to: 0)
+    }
+    #expect(runs == [[2, .none, .none], [2, .none, 3]])
   }
 
   @Test("§4.20 a part that is only read is checked, also if it is absent, and needs no right to write")
