@@ -22,8 +22,14 @@ private struct PatchBuilder {
   /// Nil if the values are equal.
   mutating func patch(from old: StateValue?, to new: StateValue?) -> DocumentPatch? {
     switch (old, new) {
-    case (.object(let old), .object(let new)):
+    case (.object(var old), .object(var new)):
       if old.sharesStorage(with: new) { return nil }
+      if old.count >= StateObject.wideCount, case let (leading, trailing) = old.sharedEnds(with: new),
+        leading + trailing > 0
+      {
+        old = StateObject(ascending: Array(old.fields[leading..<old.count - trailing]))
+        new = StateObject(ascending: Array(new.fields[leading..<new.count - trailing]))
+      }
       var changes: [DocumentPatch.FieldChange] = []
       StateObject.forEachName(in: old, new, .empty) { name, old, new, _ in
         if let patch = patch(from: old, to: new) { changes.append(.init(name: name, patch: patch)) }

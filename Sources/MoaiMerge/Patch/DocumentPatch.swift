@@ -77,6 +77,14 @@ extension DocumentPatch {
   }
 
   private static func apply(_ changes: [FieldChange], to object: StateObject) throws(Mismatch) -> StateObject {
+    // Each change can move all later fields.
+    if changes.count <= 4, object.count >= StateObject.wideCount {
+      var changed = object
+      for change in changes {
+        changed.setKeepingMeasure(change.name, to: try change.patch.applied(to: changed[change.name]))
+      }
+      return changed
+    }
     var fields: [StateObject.Field] = []
     fields.reserveCapacity(object.count + changes.count)
     var rest = object.fields[...]

@@ -59,10 +59,11 @@ extension StateTable {
   ) throws(StateRefusal) -> KeyWrite {
     func shown(_ part: Part) -> StateValue? { live.flatMap { keys[$0].record.writes(of: part).shownValue(agents) } }
     if let live, keys[live].record.header.type != write.type { throw .changedSincePlanned(key) }
-    let isLarge = live.map { keys[$0].record.viewSize > StateTable.measuredBytes } ?? false
+    let size = live.map { keys[$0].record.viewSize } ?? 0
     func patched(_ part: Part, by patch: DocumentPatch) throws(DocumentPatch.Mismatch) -> StateValue? {
       var value = try patch.applied(to: shown(part))
-      if isLarge { value?.measure() }
+      // Only the bases of the largest values need digests.
+      if size > StateTable.measuredBytes { value?.measure(restoresDigests: size > SwarmLimits.releasedValueBytes) }
       return value
     }
     var operations: [StateOperation] = []
