@@ -13806,6 +13806,12 @@ class _Claimed:
         return self.outlook is not None and self.outlook.get("file_holder") == agent
 
 
+def _claim_fields(
+    count: int, lease_ms: int, *, separate_files: bool = False, capability: str | None = None
+) -> dict[str, JSON]:
+    return _without_none(count=count, lease_ms=lease_ms, separate_files=separate_files or None, capability=capability)
+
+
 class _Tasks(_Agent):
     """A member's calls for tasks. A call with the token of a lease that has ended raises `LeaseLost`."""
 
@@ -13865,7 +13871,8 @@ class _Tasks(_Agent):
         return self.swarm._call("PATCH", _task_path(task), body, key=_idempotency_key(id), has="id")
 
     def claim(
-        self, count: int = 1, *, lease_ms: int = 60_000, wait_ms: int = 0, id: str | None = None
+        self, count: int = 1, *, lease_ms: int = 60_000, wait_ms: int = 0, id: str | None = None,
+        capability: str | None = None,
     ) -> list[Lease]:
         """Claims up to `count` tasks that this agent can do, the most urgent first.
 
@@ -13874,12 +13881,15 @@ class _Tasks(_Agent):
 
         All leases start now, so claim only as many tasks as you start at once. `lease_ms` is 100 ms to one day. A short
         lease passes a crashed worker's tasks on sooner, but needs more renewals. The same `id` returns the same leases.
+
+        With `capability`, it claims only tasks that require that capability, and the agent needs no registration. It
+        then skips tasks whose files overlap those that the agent already holds.
         """
-        return self._claim(count, lease_ms, wait_ms, id)
+        return self._claim(_claim_fields(count, lease_ms, capability=capability), wait_ms, id)
 
     def claims(self, *, lease_ms: int = 60_000, wait_ms: int | None = None) -> Generator[Lease, None, None]:
         """Claims and yields one task per iteration. Ends if no task arrives within `wait_ms`, by default never."""
-        while leases := self._claim(1, lease_ms, math.inf if wait_ms is None else wait_ms, None):
+        while leases := self._claim(_claim_fields(1, lease_ms), math.inf if wait_ms is None else wait_ms, None):
             yield leases[0]
 
     def take(self, task: _TaskRef, *, lease_ms: int = 60_000, id: str | None = None) -> Lease:
@@ -14016,11 +14026,11 @@ class _Tasks(_Agent):
             completed.add(token)
         return outcome
 
-    def _claim(self, count: int, lease_ms: int, wait_ms: float, id: str | None) -> list[Lease]:
+    def _claim(self, fields: dict[str, JSON], wait_ms: float, id: str | None) -> list[Lease]:
         def attempt(waits: _Waits) -> list[Lease]:
             poll = _LongPoll(wait_ms, waits)
             while True:
-                claimed = self._claim_once(count, lease_ms, poll.next_wait_ms(), waits, id)
+                claimed = self._claim_once(fields, poll.next_wait_ms(), waits, id)
                 if claimed.leases or poll.is_over:
                     return claimed.leases
 
@@ -14031,12 +14041,9 @@ class _Tasks(_Agent):
 
         return self.swarm.hub._runtime.acquire(attempt, undo)
 
-    def _claim_once(
-        self, count: int, lease_ms: int, wait_ms: int, waits: _Waits, id: str | None, *, separate_files: bool = False
-    ) -> _Claimed:
+    def _claim_once(self, fields: dict[str, JSON], wait_ms: int, waits: _Waits, id: str | None) -> _Claimed:
         """Sends one claim. Its retries share an idempotency key, so they get the leases of a lost response."""
         requested_at = _clocks()
-        fields = _without_none(count=count, lease_ms=lease_ms, separate_files=separate_files or None)
         response = self._post_and_wait("/tasks/claim", fields, id, wait_ms=wait_ms, waits=waits, has="tasks")
         return _Claimed([Lease._from_json(task, requested_at) for task in response["tasks"]], response.get("outlook"))
 
@@ -14467,8 +14474,21 @@ _MAX_BATCH_BYTES = 1_000_000
 _MAX_PARALLEL_REQUESTS = 16
 # Seconds between a request whose retries ran out and the next try.
 _OUTAGE_DELAY = 1.0
+# How often a batch with a claim is repeated after an internal error of the hub. Only the same request returns the leases
+# that the hub may have granted, but the batch's results wait meanwhile.
+_MAX_REPEATS_AFTER_ERRORS = 2
 
 _Done = Callable[[Any, BaseException | None], None]
+
+
+@dataclass(frozen=True)
+class _BatchClaim:
+    """A claim that the hub runs after a batch of completions, in the same request. It never waits."""
+
+    # The request's field `claim`.
+    fields: dict[str, JSON]
+    # Gets the leases, or None if the request has failed.
+    done: Callable[[list[Lease] | None], None]
 
 
 def _is_outage(error: BaseException | None) -> bool:
@@ -14517,8 +14537,15 @@ class _Reporter:
         self._singles = _RequestQueue(executor)
         # Each lease with its encoded item for the batch request.
         self._completions: collections.deque[tuple[Lease, bytes]] = collections.deque()
-        self._is_batch_in_flight = False
+        # None while no batch is in flight.
+        self.batch_sent_at: float | None = None
         self._hub_has_batches = True
+        self._hub_has_batch_claims = True
+
+    @property
+    def can_carry_claim(self) -> bool:
+        """Whether completions are queued, and the hub may accept a claim with them."""
+        return self._hub_has_batch_claims and bool(self._completions)
 
     def complete(self, lease: Lease, item: bytes) -> None:
         """Queues a completion for the next `flush`. `item` is the JSON object with its token and result."""
@@ -14535,9 +14562,9 @@ class _Reporter:
     def release(self, lease: Lease) -> None:
         self._end(lease, functools.partial(self._member.release, lease.token))
 
-    def flush(self) -> None:
-        """Sends the queued completions, unless a batch is in flight."""
-        if self._is_batch_in_flight or not self._completions:
+    def flush(self, claim: _BatchClaim | None = None) -> None:
+        """Sends the queued completions, unless a batch is in flight. Pass a claim only if a batch will be sent."""
+        if self.batch_sent_at is not None or not self._completions:
             return
         batch = [self._completions.popleft()]
         size = len(batch[0][1])
@@ -14547,14 +14574,34 @@ class _Reporter:
                 break
             batch.append(self._completions.popleft())
         items = b",".join([item for _, item in batch])
-        body = b'{"agent_id":%s,"completions":[%s]}' % (_encode_json(self._member.agent), items)
+        fields = {"agent_id": self._member.agent} | ({} if claim is None else {"claim": claim.fields})
+        body = b'%s,"completions":[%s]}' % (_encode_json(fields)[:-1], items)
         request = functools.partial(
             self._member.swarm._call, "POST", "/tasks/complete", body, key=_idempotency_key(), has="results")
-        self._is_batch_in_flight = True
-        self._executor.start(functools.partial(self._persist, request), functools.partial(self._batch_sent, batch))
+        self.batch_sent_at = time.monotonic()
+        if claim is None:
+            self._executor.start(functools.partial(self._persist, request), functools.partial(self._batch_sent, batch))
+        else:
+            self._executor.start(
+                functools.partial(self._persist, request, _MAX_REPEATS_AFTER_ERRORS),
+                functools.partial(self._batch_with_claim_sent, batch, claim, _clocks()))
+
+    def _batch_with_claim_sent(
+        self, batch: list[tuple[Lease, bytes]], claim: _BatchClaim, requested_at: tuple[float, float], response: JSON,
+        error: BaseException | None,
+    ) -> None:
+        if isinstance(error, HubError) and error.status == 400 and error.field == "/claim":
+            # Hubs up to 0.7.0 do not know the field, and have completed nothing.
+            self._hub_has_batch_claims = False
+            self.batch_sent_at = None
+            self._completions.extendleft(reversed(batch))
+        else:
+            self._batch_sent(batch, response, error)
+        tasks = response.get("tasks") if error is None else None
+        claim.done(None if tasks is None else [Lease._from_json(task, requested_at) for task in tasks])
 
     def _batch_sent(self, batch: list[tuple[Lease, bytes]], response: JSON, error: BaseException | None) -> None:
-        self._is_batch_in_flight = False
+        self.batch_sent_at = None
         if error is None:
             for (lease, item), outcome in zip(batch, response["results"], strict=True):
                 if "error" not in outcome:
@@ -14600,12 +14647,18 @@ class _Reporter:
         request = functools.partial(command, id=_idempotency_key())
         self._singles.add(functools.partial(self._persist, request), done)
 
-    def _persist(self, request: Callable[[], TaskOutcome]) -> TaskOutcome:
+    def _persist(
+        self, request: Callable[[], TaskOutcome], repeats_after_errors: int = 0
+    ) -> TaskOutcome:
         while True:
             try:
                 return request()
             except (HubError, Unreachable) as error:
-                if not _is_outage(error) or not self._member.swarm.hub._runtime.sleep(_OUTAGE_DELAY):
+                if not _is_outage(error):
+                    if repeats_after_errors == 0 or not _is_transient(error):
+                        raise
+                    repeats_after_errors -= 1
+                if not self._member.swarm.hub._runtime.sleep(_OUTAGE_DELAY):
                     raise
 
 
@@ -14618,6 +14671,9 @@ _STOP_CHECK_INTERVAL = 0.1
 _REPORT_TIMEOUT = 5.0
 # Seconds between claims while the last tasks need files that this agent holds outside the worker.
 _SKIPPED_TASKS_DELAY = 0.25
+# Seconds for which a claim waits for the batch in flight, in order to go with the next batch. A higher value leaves
+# slots idle behind a slow batch. A lower value costs more requests.
+_BATCH_WAIT = 0.1
 
 
 class _StopEvent(Protocol):
@@ -14686,6 +14742,8 @@ class _Worker:
         self._last_settled_at = -math.inf
 
         self._claim: _Claim | None = None
+        # The number of tasks that the batch in flight claims. It reserves that many slots.
+        self._batch_claim_count = 0
         self._claim_not_before = 0.0
         self._has_reached_hub = False
         self._was_queue_empty = False
@@ -14743,7 +14801,8 @@ class _Worker:
             self._renew_due_leases(now)
         is_polling = self._stop_event is not None or self._grace_ends_at is not None or now < self._claim_not_before
         awaits_retries = self._until_empty and self._retries.are_pending(now)
-        timeout = _STOP_CHECK_INTERVAL if is_polling or awaits_retries or self._handlers.have_deadlines else 60.0
+        is_polling = is_polling or awaits_retries or self._handlers.have_deadlines or self._reporter.can_carry_claim
+        timeout = _STOP_CHECK_INTERVAL if is_polling else 60.0
         return min(timeout, self._next_renewal_scan - now) if self._held else timeout
 
     # Claiming
@@ -14763,11 +14822,18 @@ class _Worker:
             return
         if claim is None:
             # Unacknowledged results do not occupy a slot, but they are limited too, in case the hub is slow.
-            free_slots = self._concurrency - self._handlers.occupied_slots
+            free_slots = self._concurrency - self._handlers.occupied_slots - self._batch_claim_count
             active = len(self._held) - len(self._exits.undecided)
             count = min(free_slots, 2 * self._concurrency - active, _MAX_BATCH_TASKS)
             if count <= 0:
                 return
+            # Only a separate claim can wait for a task, or explain why there is none.
+            if self._reporter.can_carry_claim and not (self._was_queue_empty or self._must_test_exits):
+                if self._reporter.batch_sent_at is None:
+                    self._claim_with_batch(count)
+                    return
+                if now < self._reporter.batch_sent_at + _BATCH_WAIT:
+                    return
             claim = self._claim = _Claim(
                 count, _idempotency_key(), was_idle=self._is_idle(now), enclosure=_Scope.around_worker(),
                 tests_exits=self._must_test_exits)
@@ -14780,9 +14846,26 @@ class _Worker:
 
     def _send_claim(self, claim: _Claim, waits: _Waits, should_wait: bool) -> _Claimed:
         wait_ms = _LongPoll(math.inf if should_wait else 0, waits).next_wait_ms()
+        return self._member._claim_once(self._fields_for(claim.count, claim.enclosure), wait_ms, waits, claim.key)
+
+    def _fields_for(self, count: int, enclosure: _Scope) -> dict[str, JSON]:
         # A claim that separates files would skip the tasks whose files an enclosing block holds.
-        return self._member._claim_once(
-            claim.count, self._lease_ms, wait_ms, waits, claim.key, separate_files=not claim.enclosure.has_files)
+        return _claim_fields(count, self._lease_ms, separate_files=not enclosure.has_files)
+
+    def _claim_with_batch(self, count: int) -> None:
+        enclosure = _Scope.around_worker()
+        self._batch_claim_count = count
+        self._reporter.flush(
+            _BatchClaim(self._fields_for(count, enclosure), functools.partial(self._batch_claim_finished, enclosure)))
+
+    def _batch_claim_finished(self, enclosure: _Scope, leases: list[Lease] | None) -> None:
+        """If the claim has failed or was refused, a separate claim follows and reports the cause."""
+        count, self._batch_claim_count = self._batch_claim_count, 0
+        if leases is not None:
+            self._was_queue_empty = len(leases) < count
+            # The reporter may have repeated a request whose response came this late.
+            is_late = bool(leases) and time.monotonic() - leases[0]._requested_at[0] >= self._scan_interval
+            self._start_tasks(leases, enclosure, may_be_old=is_late)
 
     def _claim_finished(self, claim: _Claim, claimed: _Claimed, error: BaseException | None) -> None:
         self._claim, claim.waits = None, None
@@ -14799,19 +14882,7 @@ class _Worker:
                 self._claim_not_before = time.monotonic() + _SKIPPED_TASKS_DELAY
             else:
                 self._begin_shutdown()
-        if not self._held:
-            self._next_renewal_scan = time.monotonic() + self._scan_interval
-        for lease in claimed.leases:
-            self._retries.claimed(lease.id)
-            # A lease from a repeated claim may be old, so the next scan renews it.
-            renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000
-            task = self._held[lease.token] = _HeldTask(Work(self._member, lease), renew_at)
-            _OWN_COMPLETIONS[lease.token] = task.work._own_completion
-            if self._grace_ends_at is None and not self._is_asked_to_stop():
-                task.cancel = self._handlers.start(
-                    lease, claim.enclosure, functools.partial(self._handler_finished, task))
-            else:
-                self._reporter.release(lease)
+        self._start_tasks(claimed.leases, claim.enclosure, may_be_old=claim.is_repeated)
 
     def _claim_failed(self, claim: _Claim, error: BaseException) -> None:
         if isinstance(error, WaitEnded) or self._grace_ends_at is not None:
@@ -14825,6 +14896,21 @@ class _Worker:
             self._begin_shutdown(error)
 
     # Handling
+
+    def _start_tasks(self, leases: list[Lease], enclosure: _Scope, *, may_be_old: bool) -> None:
+        """Leases from a repeated request `may_be_old`, so they are renewed at once."""
+        if may_be_old or not self._held:
+            self._next_renewal_scan = time.monotonic() + (0.0 if may_be_old else self._scan_interval)
+        for lease in leases:
+            self._retries.claimed(lease.id)
+            renew_at = 0.0 if may_be_old else lease._requested_at[0] + self._lease_ms / 3000
+            task = self._held[lease.token] = _HeldTask(Work(self._member, lease), renew_at)
+            _OWN_COMPLETIONS[lease.token] = task.work._own_completion
+            if self._grace_ends_at is None and not self._is_asked_to_stop():
+                task.cancel = self._handlers.start(lease, enclosure, functools.partial(self._handler_finished, task))
+            else:
+                task.work._is_ending = True
+                self._reporter.release(lease)
 
     def _handler_finished(self, task: _HeldTask, completion: bytes, error: BaseException | None) -> None:
         if task.cancel is None:
@@ -14897,7 +14983,7 @@ class _Worker:
 
     def _holdings(self) -> tuple[list[str], bool]:
         """The lease tokens, and whether a claim may add more. The watchdog calls this from its own thread."""
-        return list(self._held), self._claim is not None
+        return list(self._held), self._claim is not None or self._batch_claim_count > 0
 
     def _renew_due_leases(self, now: float) -> None:
         """One periodic scan serves all leases, so a short task needs neither a timer nor a request."""
@@ -15010,8 +15096,8 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
         """Claims tasks and runs `handler(task)` for each, at most `concurrency` at a time, until it is stopped.
 
         The handler's return value becomes the task's result, and an exception fails the attempt. The worker renews
-        leases, batches claims and completions, and outlasts hub restarts. If a lease is lost, an async handler is
-        cancelled. A sync handler runs in a thread, and continues to its end.
+        leases, completes tasks and claims the next ones in one request, and outlasts hub restarts. If a lease is lost,
+        an async handler is cancelled. A sync handler runs in a thread, and continues to its end.
 
         To change the shared state exactly once for each task, return a function as for `State.transact`. The
         worker commits its changes with the task, and its return value is the result. After a failed check, only that

@@ -76,8 +76,8 @@ class AsyncMember(_AsyncPresence, _AsyncTasks, _AsyncLocks, _AsyncMail, _AsyncVo
         """Claims tasks and runs `handler(task)` for each, at most `concurrency` at a time, until it is stopped.
 
         The handler's return value becomes the task's result, and an exception fails the attempt. The worker renews
-        leases, batches claims and completions, and outlasts hub restarts. If a lease is lost, an async handler is
-        cancelled. A sync handler runs in a thread, and continues to its end.
+        leases, completes tasks and claims the next ones in one request, and outlasts hub restarts. If a lease is lost,
+        an async handler is cancelled. A sync handler runs in a thread, and continues to its end.
 
         To change the shared state exactly once for each task, return a function as for `AsyncState.transact`. The
         worker commits its changes with the task, and its return value is the result. After a failed check, only that

@@ -9,11 +9,12 @@ import json
 import random
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from .._encoding import _encode_json, _idempotency_key
-from .._errors import HubError, NotTheHub, Unreachable, _log
-from .._models import JSON, Lease
+from .._errors import HubError, NotTheHub, Unreachable, _is_transient, _log
+from .._models import JSON, Lease, _clocks
 from .._task_retries import _failure_fields, _TaskRetries
 from ..types import TaskOutcome
 from .concurrency import _Executor
@@ -29,8 +30,21 @@ _MAX_BATCH_BYTES = 1_000_000
 _MAX_PARALLEL_REQUESTS = 16
 # Seconds between a request whose retries ran out and the next try.
 _OUTAGE_DELAY = 1.0
+# How often a batch with a claim is repeated after an internal error of the hub. Only the same request returns the leases
+# that the hub may have granted, but the batch's results wait meanwhile.
+_MAX_REPEATS_AFTER_ERRORS = 2
 
 _Done = Callable[[Any, BaseException | None], None]
+
+
+@dataclass(frozen=True)
+class _BatchClaim:
+    """A claim that the hub runs after a batch of completions, in the same request. It never waits."""
+
+    # The request's field `claim`.
+    fields: dict[str, JSON]
+    # Gets the leases, or None if the request has failed.
+    done: Callable[[list[Lease] | None], None]
 
 
 def _is_outage(error: BaseException | None) -> bool:
@@ -79,8 +93,15 @@ class _Reporter:
         self._singles = _RequestQueue(executor)
         # Each lease with its encoded item for the batch request.
         self._completions: collections.deque[tuple[Lease, bytes]] = collections.deque()
-        self._is_batch_in_flight = False
+        # None while no batch is in flight.
+        self.batch_sent_at: float | None = None
         self._hub_has_batches = True
+        self._hub_has_batch_claims = True
+
+    @property
+    def can_carry_claim(self) -> bool:
+        """Whether completions are queued, and the hub may accept a claim with them."""
+        return self._hub_has_batch_claims and bool(self._completions)
 
     def complete(self, lease: Lease, item: bytes) -> None:
         """Queues a completion for the next `flush`. `item` is the JSON object with its token and result."""
@@ -97,9 +118,9 @@ class _Reporter:
     def release(self, lease: Lease) -> None:
         self._end(lease, functools.partial(self._member.release, lease.token))
 
-    def flush(self) -> None:
-        """Sends the queued completions, unless a batch is in flight."""
-        if self._is_batch_in_flight or not self._completions:
+    def flush(self, claim: _BatchClaim | None = None) -> None:
+        """Sends the queued completions, unless a batch is in flight. Pass a claim only if a batch will be sent."""
+        if self.batch_sent_at is not None or not self._completions:
             return
         batch = [self._completions.popleft()]
         size = len(batch[0][1])
@@ -109,14 +130,34 @@ class _Reporter:
                 break
             batch.append(self._completions.popleft())
         items = b",".join([item for _, item in batch])
-        body = b'{"agent_id":%s,"completions":[%s]}' % (_encode_json(self._member.agent), items)
+        fields = {"agent_id": self._member.agent} | ({} if claim is None else {"claim": claim.fields})
+        body = b'%s,"completions":[%s]}' % (_encode_json(fields)[:-1], items)
         request = functools.partial(
             self._member.swarm._call, "POST", "/tasks/complete", body, key=_idempotency_key(), has="results")
-        self._is_batch_in_flight = True
-        self._executor.start(functools.partial(self._persist, request), functools.partial(self._batch_sent, batch))
+        self.batch_sent_at = time.monotonic()
+        if claim is None:
+            self._executor.start(functools.partial(self._persist, request), functools.partial(self._batch_sent, batch))
+        else:
+            self._executor.start(
+                functools.partial(self._persist, request, _MAX_REPEATS_AFTER_ERRORS),
+                functools.partial(self._batch_with_claim_sent, batch, claim, _clocks()))
+
+    def _batch_with_claim_sent(
+        self, batch: list[tuple[Lease, bytes]], claim: _BatchClaim, requested_at: tuple[float, float], response: JSON,
+        error: BaseException | None,
+    ) -> None:
+        if isinstance(error, HubError) and error.status == 400 and error.field == "/claim":
+            # Hubs up to 0.7.0 do not know the field, and have completed nothing.
+            self._hub_has_batch_claims = False
+            self.batch_sent_at = None
+            self._completions.extendleft(reversed(batch))
+        else:
+            self._batch_sent(batch, response, error)
+        tasks = response.get("tasks") if error is None else None
+        claim.done(None if tasks is None else [Lease._from_json(task, requested_at) for task in tasks])
 
     def _batch_sent(self, batch: list[tuple[Lease, bytes]], response: JSON, error: BaseException | None) -> None:
-        self._is_batch_in_flight = False
+        self.batch_sent_at = None
         if error is None:
             for (lease, item), outcome in zip(batch, response["results"], strict=True):
                 if "error" not in outcome:
@@ -162,10 +203,16 @@ class _Reporter:
         request = functools.partial(command, id=_idempotency_key())
         self._singles.add(functools.partial(self._persist, request), done)
 
-    def _persist(self, request: Callable[[], TaskOutcome]) -> TaskOutcome:
+    def _persist(
+        self, request: Callable[[], TaskOutcome], repeats_after_errors: int = 0
+    ) -> TaskOutcome:
         while True:
             try:
                 return request()
             except (HubError, Unreachable) as error:
-                if not _is_outage(error) or not self._member.swarm.hub._runtime.sleep(_OUTAGE_DELAY):
+                if not _is_outage(error):
+                    if repeats_after_errors == 0 or not _is_transient(error):
+                        raise
+                    repeats_after_errors -= 1
+                if not self._member.swarm.hub._runtime.sleep(_OUTAGE_DELAY):
                     raise

@@ -49,6 +49,12 @@ class _Claimed:
         return self.outlook is not None and self.outlook.get("file_holder") == agent
 
 
+def _claim_fields(
+    count: int, lease_ms: int, *, separate_files: bool = False, capability: str | None = None
+) -> dict[str, JSON]:
+    return _without_none(count=count, lease_ms=lease_ms, separate_files=separate_files or None, capability=capability)
+
+
 class _Tasks(_Agent):
     """A member's calls for tasks. A call with the token of a lease that has ended raises `LeaseLost`."""
 
@@ -108,7 +114,8 @@ class _Tasks(_Agent):
         return self.swarm._call("PATCH", _task_path(task), body, key=_idempotency_key(id), has="id")
 
     def claim(
-        self, count: int = 1, *, lease_ms: int = 60_000, wait_ms: int = 0, id: str | None = None
+        self, count: int = 1, *, lease_ms: int = 60_000, wait_ms: int = 0, id: str | None = None,
+        capability: str | None = None,
     ) -> list[Lease]:
         """Claims up to `count` tasks that this agent can do, the most urgent first.
 
@@ -117,12 +124,15 @@ class _Tasks(_Agent):
 
         All leases start now, so claim only as many tasks as you start at once. `lease_ms` is 100 ms to one day. A short
         lease passes a crashed worker's tasks on sooner, but needs more renewals. The same `id` returns the same leases.
+
+        With `capability`, it claims only tasks that require that capability, and the agent needs no registration. It
+        then skips tasks whose files overlap those that the agent already holds.
         """
-        return self._claim(count, lease_ms, wait_ms, id)
+        return self._claim(_claim_fields(count, lease_ms, capability=capability), wait_ms, id)
 
     def claims(self, *, lease_ms: int = 60_000, wait_ms: int | None = None) -> Generator[Lease, None, None]:
         """Claims and yields one task per iteration. Ends if no task arrives within `wait_ms`, by default never."""
-        while leases := self._claim(1, lease_ms, math.inf if wait_ms is None else wait_ms, None):
+        while leases := self._claim(_claim_fields(1, lease_ms), math.inf if wait_ms is None else wait_ms, None):
             yield leases[0]
 
     def take(self, task: _TaskRef, *, lease_ms: int = 60_000, id: str | None = None) -> Lease:
@@ -259,11 +269,11 @@ class _Tasks(_Agent):
             completed.add(token)
         return outcome
 
-    def _claim(self, count: int, lease_ms: int, wait_ms: float, id: str | None) -> list[Lease]:
+    def _claim(self, fields: dict[str, JSON], wait_ms: float, id: str | None) -> list[Lease]:
         def attempt(waits: _Waits) -> list[Lease]:
             poll = _LongPoll(wait_ms, waits)
             while True:
-                claimed = self._claim_once(count, lease_ms, poll.next_wait_ms(), waits, id)
+                claimed = self._claim_once(fields, poll.next_wait_ms(), waits, id)
                 if claimed.leases or poll.is_over:
                     return claimed.leases
 
@@ -274,12 +284,9 @@ class _Tasks(_Agent):
 
         return self.swarm.hub._runtime.acquire(attempt, undo)
 
-    def _claim_once(
-        self, count: int, lease_ms: int, wait_ms: int, waits: _Waits, id: str | None, *, separate_files: bool = False
-    ) -> _Claimed:
+    def _claim_once(self, fields: dict[str, JSON], wait_ms: int, waits: _Waits, id: str | None) -> _Claimed:
         """Sends one claim. Its retries share an idempotency key, so they get the leases of a lost response."""
         requested_at = _clocks()
-        fields = _without_none(count=count, lease_ms=lease_ms, separate_files=separate_files or None)
         response = self._post_and_wait("/tasks/claim", fields, id, wait_ms=wait_ms, waits=waits, has="tasks")
         return _Claimed([Lease._from_json(task, requested_at) for task in response["tasks"]], response.get("outlook"))
 

@@ -26,8 +26,8 @@ from .._task_retries import _TaskRetries
 from .._waits import _EXIT_TIMEOUT, _LongPoll, _Waits
 from .concurrency import _Executor, _Inbox
 from .handlers import _Handlers
-from .reporter import _MAX_BATCH_TASKS, _OUTAGE_DELAY, _Reporter, _RequestQueue
-from .tasks import _Claimed
+from .reporter import _MAX_BATCH_TASKS, _OUTAGE_DELAY, _Reporter, _RequestQueue, _BatchClaim
+from .tasks import _claim_fields, _Claimed
 from .work import Work
 
 if TYPE_CHECKING:
@@ -39,6 +39,9 @@ _STOP_CHECK_INTERVAL = 0.1
 _REPORT_TIMEOUT = 5.0
 # Seconds between claims while the last tasks need files that this agent holds outside the worker.
 _SKIPPED_TASKS_DELAY = 0.25
+# Seconds for which a claim waits for the batch in flight, in order to go with the next batch. A higher value leaves
+# slots idle behind a slow batch. A lower value costs more requests.
+_BATCH_WAIT = 0.1
 
 
 class _StopEvent(Protocol):
@@ -107,6 +110,8 @@ class _Worker:
         self._last_settled_at = -math.inf
 
         self._claim: _Claim | None = None
+        # The number of tasks that the batch in flight claims. It reserves that many slots.
+        self._batch_claim_count = 0
         self._claim_not_before = 0.0
         self._has_reached_hub = False
         self._was_queue_empty = False
@@ -164,7 +169,8 @@ class _Worker:
             self._renew_due_leases(now)
         is_polling = self._stop_event is not None or self._grace_ends_at is not None or now < self._claim_not_before
         awaits_retries = self._until_empty and self._retries.are_pending(now)
-        timeout = _STOP_CHECK_INTERVAL if is_polling or awaits_retries or self._handlers.have_deadlines else 60.0
+        is_polling = is_polling or awaits_retries or self._handlers.have_deadlines or self._reporter.can_carry_claim
+        timeout = _STOP_CHECK_INTERVAL if is_polling else 60.0
         return min(timeout, self._next_renewal_scan - now) if self._held else timeout
 
     # Claiming
@@ -184,11 +190,18 @@ class _Worker:
             return
         if claim is None:
             # Unacknowledged results do not occupy a slot, but they are limited too, in case the hub is slow.
-            free_slots = self._concurrency - self._handlers.occupied_slots
+            free_slots = self._concurrency - self._handlers.occupied_slots - self._batch_claim_count
             active = len(self._held) - len(self._exits.undecided)
             count = min(free_slots, 2 * self._concurrency - active, _MAX_BATCH_TASKS)
             if count <= 0:
                 return
+            # Only a separate claim can wait for a task, or explain why there is none.
+            if self._reporter.can_carry_claim and not (self._was_queue_empty or self._must_test_exits):
+                if self._reporter.batch_sent_at is None:
+                    self._claim_with_batch(count)
+                    return
+                if now < self._reporter.batch_sent_at + _BATCH_WAIT:
+                    return
             claim = self._claim = _Claim(
                 count, _idempotency_key(), was_idle=self._is_idle(now), enclosure=_Scope.around_worker(),
                 tests_exits=self._must_test_exits)
@@ -201,9 +214,26 @@ class _Worker:
 
     def _send_claim(self, claim: _Claim, waits: _Waits, should_wait: bool) -> _Claimed:
         wait_ms = _LongPoll(math.inf if should_wait else 0, waits).next_wait_ms()
+        return self._member._claim_once(self._fields_for(claim.count, claim.enclosure), wait_ms, waits, claim.key)
+
+    def _fields_for(self, count: int, enclosure: _Scope) -> dict[str, JSON]:
         # A claim that separates files would skip the tasks whose files an enclosing block holds.
-        return self._member._claim_once(
-            claim.count, self._lease_ms, wait_ms, waits, claim.key, separate_files=not claim.enclosure.has_files)
+        return _claim_fields(count, self._lease_ms, separate_files=not enclosure.has_files)
+
+    def _claim_with_batch(self, count: int) -> None:
+        enclosure = _Scope.around_worker()
+        self._batch_claim_count = count
+        self._reporter.flush(
+            _BatchClaim(self._fields_for(count, enclosure), functools.partial(self._batch_claim_finished, enclosure)))
+
+    def _batch_claim_finished(self, enclosure: _Scope, leases: list[Lease] | None) -> None:
+        """If the claim has failed or was refused, a separate claim follows and reports the cause."""
+        count, self._batch_claim_count = self._batch_claim_count, 0
+        if leases is not None:
+            self._was_queue_empty = len(leases) < count
+            # The reporter may have repeated a request whose response came this late.
+            is_late = bool(leases) and time.monotonic() - leases[0]._requested_at[0] >= self._scan_interval
+            self._start_tasks(leases, enclosure, may_be_old=is_late)
 
     def _claim_finished(self, claim: _Claim, claimed: _Claimed, error: BaseException | None) -> None:
         self._claim, claim.waits = None, None
@@ -220,19 +250,7 @@ class _Worker:
                 self._claim_not_before = time.monotonic() + _SKIPPED_TASKS_DELAY
             else:
                 self._begin_shutdown()
-        if not self._held:
-            self._next_renewal_scan = time.monotonic() + self._scan_interval
-        for lease in claimed.leases:
-            self._retries.claimed(lease.id)
-            # A lease from a repeated claim may be old, so the next scan renews it.
-            renew_at = 0.0 if claim.is_repeated else lease._requested_at[0] + self._lease_ms / 3000
-            task = self._held[lease.token] = _HeldTask(Work(self._member, lease), renew_at)
-            _OWN_COMPLETIONS[lease.token] = task.work._own_completion
-            if self._grace_ends_at is None and not self._is_asked_to_stop():
-                task.cancel = self._handlers.start(
-                    lease, claim.enclosure, functools.partial(self._handler_finished, task))
-            else:
-                self._reporter.release(lease)
+        self._start_tasks(claimed.leases, claim.enclosure, may_be_old=claim.is_repeated)
 
     def _claim_failed(self, claim: _Claim, error: BaseException) -> None:
         if isinstance(error, WaitEnded) or self._grace_ends_at is not None:
@@ -246,6 +264,21 @@ class _Worker:
             self._begin_shutdown(error)
 
     # Handling
+
+    def _start_tasks(self, leases: list[Lease], enclosure: _Scope, *, may_be_old: bool) -> None:
+        """Leases from a repeated request `may_be_old`, so they are renewed at once."""
+        if may_be_old or not self._held:
+            self._next_renewal_scan = time.monotonic() + (0.0 if may_be_old else self._scan_interval)
+        for lease in leases:
+            self._retries.claimed(lease.id)
+            renew_at = 0.0 if may_be_old else lease._requested_at[0] + self._lease_ms / 3000
+            task = self._held[lease.token] = _HeldTask(Work(self._member, lease), renew_at)
+            _OWN_COMPLETIONS[lease.token] = task.work._own_completion
+            if self._grace_ends_at is None and not self._is_asked_to_stop():
+                task.cancel = self._handlers.start(lease, enclosure, functools.partial(self._handler_finished, task))
+            else:
+                task.work._is_ending = True
+                self._reporter.release(lease)
 
     def _handler_finished(self, task: _HeldTask, completion: bytes, error: BaseException | None) -> None:
         if task.cancel is None:
@@ -318,7 +351,7 @@ class _Worker:
 
     def _holdings(self) -> tuple[list[str], bool]:
         """The lease tokens, and whether a claim may add more. The watchdog calls this from its own thread."""
-        return list(self._held), self._claim is not None
+        return list(self._held), self._claim is not None or self._batch_claim_count > 0
 
     def _renew_due_leases(self, now: float) -> None:
         """One periodic scan serves all leases, so a short task needs neither a timer nor a request."""
