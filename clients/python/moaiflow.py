@@ -6064,15 +6064,90 @@ class _Inbox:
                 self._callbacks.get_nowait()()
 
 
+class _WorkLoop:
+    """Runs callbacks in order, and calls `advance` after each group of them. One thread at a time takes such a turn.
+
+    `advance` returns the most seconds until its next call, or None to end the loop.
+
+    While `may_borrow_thread` returns True, the thread that brings a callback takes the turn itself, instead of waking
+    the thread in `run`. That saves a hand-over, but fewer callbacks share a turn.
+    """
+
+    def __init__(self, advance: Callable[[], float | None], may_borrow_thread: Callable[[], bool]) -> None:
+        self._advance = advance
+        self._may_borrow_thread = may_borrow_thread
+        self._callbacks: collections.deque[Callable[[], None]] = collections.deque()
+        self._wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._process = os.getpid()
+        # A borrowed thread must not pass the context variables of its last function on to the next one.
+        self._context = contextvars.copy_context()
+        # Held during a turn. It guards the attributes below.
+        self._lock = threading.Lock()
+        self._has_ended = False
+        # The time at which `run` takes its next turn without a wakeup.
+        self._wakes_at = math.inf
+        # The error of a turn in a borrowed thread, which `run` raises.
+        self._error: BaseException | None = None
+
+    def put(self, callback: Callable[[], None]) -> None:
+        self._callbacks.append(callback)
+        # A forked child must not continue its parent's loop.
+        if not (self._may_borrow_thread() and os.getpid() == self._process and self._lock.acquire(blocking=False)):
+            self.wake()
+            return
+        try:
+            timeout = self._context.run(self._take_turn)
+            if timeout is None or time.monotonic() + timeout < self._wakes_at:
+                self.wake()
+        except BaseException as error:  # noqa: BLE001, because `run` raises it
+            self._error = error
+            self._has_ended = True
+            self.wake()
+        finally:
+            self._lock.release()
+
+    def wake(self) -> None:
+        """Causes a call of `advance`. Other threads and signal handlers may call this."""
+        self._wakeups.put(None)
+
+    def run(self) -> None:
+        """Returns when the loop has ended. After an interrupt, call it again to continue."""
+        while True:
+            with self._lock:
+                while not self._wakeups.empty():
+                    self._wakeups.get()
+                if (timeout := self._take_turn()) is None:
+                    break
+                self._wakes_at = time.monotonic() + timeout
+            with contextlib.suppress(queue.Empty):
+                self._wakeups.get(timeout=timeout)
+        if self._error is not None:
+            raise self._error
+
+    def close(self) -> None:
+        """Waits for the current turn, and allows no further one."""
+        with self._lock:
+            self._has_ended = True
+
+    def _take_turn(self) -> float | None:
+        if self._has_ended:
+            return None
+        while self._callbacks:
+            self._callbacks.popleft()()
+        timeout = self._advance()
+        self._has_ended = timeout is None
+        return timeout
+
+
 class _Executor:
-    """Runs functions concurrently in reused threads, and reports their outcomes to an inbox.
+    """Runs functions concurrently in reused threads, and reports their outcomes to a work loop.
 
     Unlike those of ThreadPoolExecutor, the threads do not keep the program from exiting while a function is stuck.
     """
 
-    def __init__(self, runtime: _Runtime, inbox: _Inbox) -> None:
+    def __init__(self, runtime: _Runtime, loop: _WorkLoop) -> None:
         self._runtime = runtime
-        self._inbox = inbox
+        self._loop = loop
         # None tells a thread to exit.
         self._jobs: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         self._closed = threading.Event()
@@ -6092,7 +6167,7 @@ class _Executor:
     def start(
         self, function: Callable[[], Any], done: Callable[[Any, BaseException | None], None]
     ) -> Callable[[], bool]:
-        """Starts `function`. The inbox later calls `done` with its result and its error.
+        """Starts `function`. The loop later calls `done` with its result and its error.
 
         Returns a function that tries to cancel it, and returns whether that is possible.
         """
@@ -6102,9 +6177,10 @@ class _Executor:
 
         def run() -> None:
             try:
-                self._inbox.put(functools.partial(report, function(), None))
+                callback = functools.partial(report, function(), None)
             except BaseException as error:  # noqa: BLE001, because `done` handles it
-                self._inbox.put(functools.partial(report, None, error))
+                callback = functools.partial(report, None, error)
+            self._loop.put(callback)
 
         self._busy += 1
         if self._busy > self._threads:
@@ -10613,6 +10689,11 @@ class _Scope:
         # Under another task's token, a handler would wait for the files of its own task.
         return _Scope() if scope.handler else scope
 
+    @staticmethod
+    def are_blocks_open() -> bool:
+        """Whether any thread is in a `locked` block. If not, `around_worker` depends only on the context."""
+        return bool(_OPEN_BLOCKS)
+
     @property
     def elements(self) -> tuple[str, ...]:
         return self.handler + self.blocks
@@ -14487,6 +14568,8 @@ class _BatchClaim:
 
     # The request's field `claim`.
     fields: dict[str, JSON]
+    # Sends the request.
+    executor: _Executor
     # Gets the leases, or None if the request has failed.
     done: Callable[[list[Lease] | None], None]
 
@@ -14582,7 +14665,7 @@ class _Reporter:
         if claim is None:
             self._executor.start(functools.partial(self._persist, request), functools.partial(self._batch_sent, batch))
         else:
-            self._executor.start(
+            claim.executor.start(
                 functools.partial(self._persist, request, _MAX_REPEATS_AFTER_ERRORS),
                 functools.partial(self._batch_with_claim_sent, batch, claim, _clocks()))
 
@@ -14663,7 +14746,7 @@ class _Reporter:
 
 
 # _sync/worker.py: Runs a handler for each claimed task. One loop owns all state. Handlers and requests run
-# concurrently, and report their outcomes to the loop through an inbox.
+# concurrently, and report their outcomes to the loop.
 
 # Seconds between checks of the stop event, time limits and pending retries.
 _STOP_CHECK_INTERVAL = 0.1
@@ -14729,10 +14812,13 @@ class _Worker:
         self._grace = grace_ms / 1000
         self._retries = retries
 
-        self._inbox = _Inbox()
-        self._handlers = _Handlers(member, _Executor(self._runtime, self._inbox), handler, timeout_ms)
+        self._loop = _WorkLoop(self._advance, self._may_borrow_thread)
+        handler_executor = _Executor(self._runtime, self._loop)
+        self._handlers = _Handlers(member, handler_executor, handler, timeout_ms)
         self._exits = _HandlerExits()
-        self._requests = _Executor(self._runtime, self._inbox)
+        self._requests = _Executor(self._runtime, self._loop)
+        # With one slot, the handler's thread sends the request for its next task, so a cycle stays in that thread.
+        self._batch_claim_executor = handler_executor if concurrency == 1 else self._requests
         self._renewals = _RequestQueue(self._requests)
         self._reporter = _Reporter(member, self._requests, retries, self._settled)
 
@@ -14758,31 +14844,34 @@ class _Worker:
     def run(self, *, handle_signals: bool) -> None:
         with (
             _on_stop_signal(self._request_stop) if handle_signals else contextlib.nullcontext(),
-            self._runtime.waits.on_end(self._inbox.wake),
+            self._runtime.waits.on_end(self._loop.wake),
             self._runtime.watchdog(self._lease_keeper()),
             contextlib.closing(self._requests),
             contextlib.closing(self._handlers),
+            contextlib.closing(self._loop),
         ):
             while True:
                 try:
-                    timeout = self._advance()
-                    if timeout is None:
-                        break
-                    self._inbox.wait(timeout)
+                    self._loop.run()
+                    break
                 except (Exception, GeneratorExit):
                     raise
                 except BaseException as interrupt:
                     # Cancellation and KeyboardInterrupt are raised after the shutdown, or at once the third time.
                     if self._stop_requests >= 2:
                         raise
-                    self._stop_requests += 1
                     self._error = interrupt
+                    self._stop_requests += 1
         if self._error is not None:
             raise self._error
 
     def _request_stop(self) -> None:
         self._stop_requests += 1
-        self._inbox.wake()
+        self._loop.wake()
+
+    def _may_borrow_thread(self) -> bool:
+        """With several slots, results should accumulate. Only the worker's own thread can tell its enclosing blocks."""
+        return self._concurrency == 1 and not _Scope.are_blocks_open()
 
     def _advance(self) -> float | None:
         """Starts everything that is due. Returns the seconds until the next call is needed, or None to exit."""
@@ -14855,8 +14944,8 @@ class _Worker:
     def _claim_with_batch(self, count: int) -> None:
         enclosure = _Scope.around_worker()
         self._batch_claim_count = count
-        self._reporter.flush(
-            _BatchClaim(self._fields_for(count, enclosure), functools.partial(self._batch_claim_finished, enclosure)))
+        done = functools.partial(self._batch_claim_finished, enclosure)
+        self._reporter.flush(_BatchClaim(self._fields_for(count, enclosure), self._batch_claim_executor, done))
 
     def _batch_claim_finished(self, enclosure: _Scope, leases: list[Lease] | None) -> None:
         """If the claim has failed or was refused, a separate claim follows and reports the cause."""

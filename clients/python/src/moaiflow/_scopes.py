@@ -48,6 +48,11 @@ class _Scope:
         # Under another task's token, a handler would wait for the files of its own task.
         return _Scope() if scope.handler else scope
 
+    @staticmethod
+    def are_blocks_open() -> bool:
+        """Whether any thread is in a `locked` block. If not, `around_worker` depends only on the context."""
+        return bool(_OPEN_BLOCKS)
+
     @property
     def elements(self) -> tuple[str, ...]:
         return self.handler + self.blocks

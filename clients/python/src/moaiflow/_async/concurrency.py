@@ -238,11 +238,38 @@ class _AsyncInbox:
             self._waiter.set_result(None)
 
 
-class _AsyncExecutor:
-    """Runs functions concurrently as tasks, and reports their outcomes to an inbox."""
+class _AsyncWorkLoop:
+    """Runs callbacks in order, and calls `advance` after each group of them.
 
-    def __init__(self, runtime: _AsyncRuntime, inbox: _AsyncInbox) -> None:
-        self._inbox = inbox
+    `advance` returns the most seconds until its next call, or None to end the loop. Everything runs in one thread, so
+    `may_borrow_thread` is not needed.
+    """
+
+    def __init__(self, advance: Callable[[], float | None], may_borrow_thread: Callable[[], bool]) -> None:
+        self._advance = advance
+        self._inbox = _AsyncInbox()
+
+    def put(self, callback: Callable[[], None]) -> None:
+        self._inbox.put(callback)
+
+    def wake(self) -> None:
+        """Causes a call of `advance`. Other threads and signal handlers may call this."""
+        self._inbox.wake()
+
+    async def run(self) -> None:
+        """Returns when the loop has ended. After an interrupt, call it again to continue."""
+        while (timeout := self._advance()) is not None:
+            await self._inbox.wait(timeout)
+
+    def close(self) -> None:
+        """Does nothing, because callbacks run only within `run`."""
+
+
+class _AsyncExecutor:
+    """Runs functions concurrently as tasks, and reports their outcomes to a work loop."""
+
+    def __init__(self, runtime: _AsyncRuntime, loop: _AsyncWorkLoop) -> None:
+        self._loop = loop
         self._tasks: dict[asyncio.Task[Any], Callable[[Any, BaseException | None], None]] = {}
         self._resources = contextlib.ExitStack()
 
@@ -267,7 +294,7 @@ class _AsyncExecutor:
     def start(
         self, function: Callable[[], Coroutine[Any, Any, Any]], done: Callable[[Any, BaseException | None], None]
     ) -> Callable[[], bool]:
-        """Starts `function`. The inbox later calls `done` with its result and its error.
+        """Starts `function`. The loop later calls `done` with its result and its error.
 
         Returns a function that tries to cancel it, and returns whether that is possible.
         """
@@ -283,4 +310,4 @@ class _AsyncExecutor:
 
     def _report(self, task: asyncio.Task[Any]) -> None:
         error = asyncio.CancelledError() if task.cancelled() else task.exception()
-        self._inbox.put(functools.partial(self._tasks.pop(task), task.result() if error is None else None, error))
+        self._loop.put(functools.partial(self._tasks.pop(task), task.result() if error is None else None, error))

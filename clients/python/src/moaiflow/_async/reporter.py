@@ -42,6 +42,8 @@ class _BatchClaim:
 
     # The request's field `claim`.
     fields: dict[str, JSON]
+    # Sends the request.
+    executor: _AsyncExecutor
     # Gets the leases, or None if the request has failed.
     done: Callable[[list[Lease] | None], None]
 
@@ -137,7 +139,7 @@ class _AsyncReporter:
         if claim is None:
             self._executor.start(functools.partial(self._persist, request), functools.partial(self._batch_sent, batch))
         else:
-            self._executor.start(
+            claim.executor.start(
                 functools.partial(self._persist, request, _MAX_REPEATS_AFTER_ERRORS),
                 functools.partial(self._batch_with_claim_sent, batch, claim, _clocks()))
 

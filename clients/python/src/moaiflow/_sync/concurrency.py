@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import contextvars
 import functools
 import inspect
+import math
 import os
 import queue
 import threading
@@ -164,15 +166,90 @@ class _Inbox:
                 self._callbacks.get_nowait()()
 
 
+class _WorkLoop:
+    """Runs callbacks in order, and calls `advance` after each group of them. One thread at a time takes such a turn.
+
+    `advance` returns the most seconds until its next call, or None to end the loop.
+
+    While `may_borrow_thread` returns True, the thread that brings a callback takes the turn itself, instead of waking
+    the thread in `run`. That saves a hand-over, but fewer callbacks share a turn.
+    """
+
+    def __init__(self, advance: Callable[[], float | None], may_borrow_thread: Callable[[], bool]) -> None:
+        self._advance = advance
+        self._may_borrow_thread = may_borrow_thread
+        self._callbacks: collections.deque[Callable[[], None]] = collections.deque()
+        self._wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._process = os.getpid()
+        # A borrowed thread must not pass the context variables of its last function on to the next one.
+        self._context = contextvars.copy_context()
+        # Held during a turn. It guards the attributes below.
+        self._lock = threading.Lock()
+        self._has_ended = False
+        # The time at which `run` takes its next turn without a wakeup.
+        self._wakes_at = math.inf
+        # The error of a turn in a borrowed thread, which `run` raises.
+        self._error: BaseException | None = None
+
+    def put(self, callback: Callable[[], None]) -> None:
+        self._callbacks.append(callback)
+        # A forked child must not continue its parent's loop.
+        if not (self._may_borrow_thread() and os.getpid() == self._process and self._lock.acquire(blocking=False)):
+            self.wake()
+            return
+        try:
+            timeout = self._context.run(self._take_turn)
+            if timeout is None or time.monotonic() + timeout < self._wakes_at:
+                self.wake()
+        except BaseException as error:  # noqa: BLE001, because `run` raises it
+            self._error = error
+            self._has_ended = True
+            self.wake()
+        finally:
+            self._lock.release()
+
+    def wake(self) -> None:
+        """Causes a call of `advance`. Other threads and signal handlers may call this."""
+        self._wakeups.put(None)
+
+    def run(self) -> None:
+        """Returns when the loop has ended. After an interrupt, call it again to continue."""
+        while True:
+            with self._lock:
+                while not self._wakeups.empty():
+                    self._wakeups.get()
+                if (timeout := self._take_turn()) is None:
+                    break
+                self._wakes_at = time.monotonic() + timeout
+            with contextlib.suppress(queue.Empty):
+                self._wakeups.get(timeout=timeout)
+        if self._error is not None:
+            raise self._error
+
+    def close(self) -> None:
+        """Waits for the current turn, and allows no further one."""
+        with self._lock:
+            self._has_ended = True
+
+    def _take_turn(self) -> float | None:
+        if self._has_ended:
+            return None
+        while self._callbacks:
+            self._callbacks.popleft()()
+        timeout = self._advance()
+        self._has_ended = timeout is None
+        return timeout
+
+
 class _Executor:
-    """Runs functions concurrently in reused threads, and reports their outcomes to an inbox.
+    """Runs functions concurrently in reused threads, and reports their outcomes to a work loop.
 
     Unlike those of ThreadPoolExecutor, the threads do not keep the program from exiting while a function is stuck.
     """
 
-    def __init__(self, runtime: _Runtime, inbox: _Inbox) -> None:
+    def __init__(self, runtime: _Runtime, loop: _WorkLoop) -> None:
         self._runtime = runtime
-        self._inbox = inbox
+        self._loop = loop
         # None tells a thread to exit.
         self._jobs: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         self._closed = threading.Event()
@@ -192,7 +269,7 @@ class _Executor:
     def start(
         self, function: Callable[[], Any], done: Callable[[Any, BaseException | None], None]
     ) -> Callable[[], bool]:
-        """Starts `function`. The inbox later calls `done` with its result and its error.
+        """Starts `function`. The loop later calls `done` with its result and its error.
 
         Returns a function that tries to cancel it, and returns whether that is possible.
         """
@@ -202,9 +279,10 @@ class _Executor:
 
         def run() -> None:
             try:
-                self._inbox.put(functools.partial(report, function(), None))
+                callback = functools.partial(report, function(), None)
             except BaseException as error:  # noqa: BLE001, because `done` handles it
-                self._inbox.put(functools.partial(report, None, error))
+                callback = functools.partial(report, None, error)
+            self._loop.put(callback)
 
         self._busy += 1
         if self._busy > self._threads:

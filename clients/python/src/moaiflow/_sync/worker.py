@@ -1,7 +1,7 @@
 # Generated from _async/worker.py by Tools/generate-python. Do not edit.
 """Runs a handler for each claimed task.
 
-One loop owns all state. Handlers and requests run concurrently, and report their outcomes to the loop through an inbox.
+One loop owns all state. Handlers and requests run concurrently, and report their outcomes to the loop.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from .._scopes import _Scope
 from .._signals import _on_stop_signal
 from .._task_retries import _TaskRetries
 from .._waits import _EXIT_TIMEOUT, _LongPoll, _Waits
-from .concurrency import _Executor, _Inbox
+from .concurrency import _Executor, _WorkLoop
 from .handlers import _Handlers
 from .reporter import _MAX_BATCH_TASKS, _OUTAGE_DELAY, _Reporter, _RequestQueue, _BatchClaim
 from .tasks import _claim_fields, _Claimed
@@ -97,10 +97,13 @@ class _Worker:
         self._grace = grace_ms / 1000
         self._retries = retries
 
-        self._inbox = _Inbox()
-        self._handlers = _Handlers(member, _Executor(self._runtime, self._inbox), handler, timeout_ms)
+        self._loop = _WorkLoop(self._advance, self._may_borrow_thread)
+        handler_executor = _Executor(self._runtime, self._loop)
+        self._handlers = _Handlers(member, handler_executor, handler, timeout_ms)
         self._exits = _HandlerExits()
-        self._requests = _Executor(self._runtime, self._inbox)
+        self._requests = _Executor(self._runtime, self._loop)
+        # With one slot, the handler's thread sends the request for its next task, so a cycle stays in that thread.
+        self._batch_claim_executor = handler_executor if concurrency == 1 else self._requests
         self._renewals = _RequestQueue(self._requests)
         self._reporter = _Reporter(member, self._requests, retries, self._settled)
 
@@ -126,31 +129,34 @@ class _Worker:
     def run(self, *, handle_signals: bool) -> None:
         with (
             _on_stop_signal(self._request_stop) if handle_signals else contextlib.nullcontext(),
-            self._runtime.waits.on_end(self._inbox.wake),
+            self._runtime.waits.on_end(self._loop.wake),
             self._runtime.watchdog(self._lease_keeper()),
             contextlib.closing(self._requests),
             contextlib.closing(self._handlers),
+            contextlib.closing(self._loop),
         ):
             while True:
                 try:
-                    timeout = self._advance()
-                    if timeout is None:
-                        break
-                    self._inbox.wait(timeout)
+                    self._loop.run()
+                    break
                 except (Exception, GeneratorExit):
                     raise
                 except BaseException as interrupt:
                     # Cancellation and KeyboardInterrupt are raised after the shutdown, or at once the third time.
                     if self._stop_requests >= 2:
                         raise
-                    self._stop_requests += 1
                     self._error = interrupt
+                    self._stop_requests += 1
         if self._error is not None:
             raise self._error
 
     def _request_stop(self) -> None:
         self._stop_requests += 1
-        self._inbox.wake()
+        self._loop.wake()
+
+    def _may_borrow_thread(self) -> bool:
+        """With several slots, results should accumulate. Only the worker's own thread can tell its enclosing blocks."""
+        return self._concurrency == 1 and not _Scope.are_blocks_open()
 
     def _advance(self) -> float | None:
         """Starts everything that is due. Returns the seconds until the next call is needed, or None to exit."""
@@ -223,8 +229,8 @@ class _Worker:
     def _claim_with_batch(self, count: int) -> None:
         enclosure = _Scope.around_worker()
         self._batch_claim_count = count
-        self._reporter.flush(
-            _BatchClaim(self._fields_for(count, enclosure), functools.partial(self._batch_claim_finished, enclosure)))
+        done = functools.partial(self._batch_claim_finished, enclosure)
+        self._reporter.flush(_BatchClaim(self._fields_for(count, enclosure), self._batch_claim_executor, done))
 
     def _batch_claim_finished(self, enclosure: _Scope, leases: list[Lease] | None) -> None:
         """If the claim has failed or was refused, a separate claim follows and reports the cause."""
