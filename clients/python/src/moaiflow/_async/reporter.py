@@ -29,8 +29,8 @@ _MAX_BATCH_BYTES = 1_000_000
 _MAX_PARALLEL_REQUESTS = 16
 # Seconds between a request whose retries ran out and the next try.
 _OUTAGE_DELAY = 1.0
-# How often a batch with a claim is repeated after an internal error of the hub. Only the same request returns the leases
-# that the hub may have granted, but the batch's results wait meanwhile.
+# How often a batch with a claim is repeated after an internal error of the hub. Only the same request returns the
+# leases that the hub may have granted, but the batch's results wait meanwhile.
 _MAX_REPEATS_AFTER_ERRORS = 2
 
 _Done = Callable[[Any, BaseException | None], None]
@@ -147,7 +147,7 @@ class _AsyncReporter:
         self, batch: list[tuple[Lease, bytes]], claim: _BatchClaim, requested_at: tuple[float, float], response: JSON,
         error: BaseException | None,
     ) -> None:
-        if isinstance(error, HubError) and error.status == 400 and error.field == "/claim":
+        if isinstance(error, HubError) and error.field == "/claim":
             # Hubs up to 0.7.0 do not know the field, and have completed nothing.
             self._hub_has_batch_claims = False
             self.batch_sent_at = None
