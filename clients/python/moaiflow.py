@@ -9368,6 +9368,9 @@ _MAX_ERROR_BYTES = 1 << 20
 class _Client:
     """The configuration of a client, and the request methods on which its API is built."""
 
+    # False once a hub has shown that it lacks the route that reads several keys.
+    _can_read_many = True
+
     def __init__(
         self, url: str | None = None, *, token: str | _TokenFunction | None = None, timeout: float = 30.0,
         patience: float = 30.0, consistency: _ConsistencyLevel = "session",
@@ -13169,15 +13172,20 @@ class _KeyDraft:
 
 # _transaction_state.py: Decides which reads of one run of a transaction fit together. It has no I/O.
 
-# With at most this many checks, a read sends them at once. More would cost the hub time for every read of a large
-# transaction, and fewer would cost a second request whenever the key has changed since the first read.
+# With at most this many checks for each part that it reads, a request sends them at once. More would cost the hub time
+# for every read of a large transaction, and fewer would cost a second request whenever a key has changed since the
+# first read.
 _MAX_EAGER_CHECKS = 8
+# The hub's limit for the parts in one request.
+_MAX_READ_PARTS = 100
+
+# A key and a path in it.
+_KeyPath = tuple[str, _Path]
 
 
 @dataclass(frozen=True)
 class _ReadRequest:
-    key: str
-    path: _Path
+    parts: list[_KeyPath]
     body: dict[str, JSON]
     # The number of accepted reads whose checks the body has, or None if it has left them out.
     confirms: int | None
@@ -13213,32 +13221,61 @@ class _TransactionState:
     def checks(self) -> list[dict[str, JSON]]:
         return [check for draft in self._drafts.values() for check in draft.checks]
 
-    def read_request(self, key: str, path: _Path, *, must_confirm: bool) -> _ReadRequest:
-        body: dict[str, JSON] = {"path": _format_path(path)} if path else {}
-        if self._reads > _MAX_EAGER_CHECKS and not must_confirm:
-            return _ReadRequest(key, path, body, None)
-        return _ReadRequest(key, path, body | {"checks": self.checks} if self._reads else body, self._reads)
+    def parts_to_fetch(self, keys: Iterable[str], path: _Path) -> list[_KeyPath]:
+        """Returns the first parts that are not open, as many as fit in a request."""
+        missing = ((key, found) for key in keys if (found := self.draft(key).path_to_fetch(path)) is not None)
+        return list(itertools.islice(missing, _MAX_READ_PARTS))
 
-    def receive(self, request: _ReadRequest, response: dict[str, JSON]) -> bool:
-        """Returns False if the read must be sent again, to confirm the earlier reads."""
-        draft = self.draft(request.key)
-        path = _parse_path(response.get("path", ""))
-        if not _is_within(request.path, path):
-            raise ValueError(f"the hub has read {request.key}{response['path']} instead of {request.body.get('path')}")
-        epoch, _, revision = response["cursor"].rpartition("-")
+    def read_request(self, key: str, path: _Path, *, must_confirm: bool) -> _ReadRequest:
+        """A request to the route of one key."""
+        return self._request([(key, path)], _path_field(path), must_confirm)
+
+    def read_many_request(self, parts: list[_KeyPath], *, must_confirm: bool) -> _ReadRequest:
+        body = {"parts": [{"state_key": key} | _path_field(path) for key, path in parts]}
+        return self._request(parts, body, must_confirm)
+
+    def receive(self, request: _ReadRequest, readings: list[dict[str, JSON]]) -> bool:
+        """Takes the request's first parts, which the hub has read at one revision.
+
+        Returns False if a part must be requested again with the checks, because it is missing or may be newer than the
+        earlier reads.
+        """
+        self.check_usable()
+        if not 1 <= len(readings) <= len(request.parts):
+            raise ValueError(f"the hub has read {len(readings)} parts instead of {len(request.parts)}")
         # With asyncio, other reads can have been accepted since this one was sent.
-        if request.confirms == self._reads:
-            self._epoch = epoch
-            self._revision = int(revision)
-        elif not (epoch == self._epoch and response["unchanged_since"] <= self._revision <= int(revision)):
-            return False
-        self._reads += 1
-        draft.open(path, response.get("value", _ABSENT), response["check"])
-        return True
+        is_confirmed = request.confirms == self._reads
+        accepted = [
+            self._accept(key, path, reading, is_confirmed)
+            for (key, path), reading in zip(request.parts, readings, strict=False)]
+        return sum(accepted) == len(request.parts)
 
     def finish(self) -> list[dict[str, JSON]]:
         """Returns the writes."""
         return [write for draft in self._drafts.values() if (write := draft.finish())]
+
+    def _request(self, parts: list[_KeyPath], body: dict[str, JSON], must_confirm: bool) -> _ReadRequest:
+        if self._reads > _MAX_EAGER_CHECKS * len(parts) and not must_confirm:
+            return _ReadRequest(parts, body, None)
+        return _ReadRequest(parts, body | {"checks": self.checks} if self._reads else body, self._reads)
+
+    def _accept(self, key: str, requested: _Path, reading: dict[str, JSON], is_confirmed: bool) -> bool:
+        path = _parse_path(reading.get("path", ""))
+        if not _is_within(requested, path):
+            raise ValueError(f"the hub has read {key}{reading['path']} instead of {key}{_format_path(requested)}")
+        epoch, _, revision = reading["cursor"].rpartition("-")
+        if is_confirmed:
+            self._epoch = epoch
+            self._revision = int(revision)
+        elif not (epoch == self._epoch and reading["unchanged_since"] <= self._revision <= int(revision)):
+            return False
+        self._reads += 1
+        self._drafts[key].open(path, reading.get("value", _ABSENT), reading["check"])
+        return True
+
+
+def _path_field(path: _Path) -> dict[str, JSON]:
+    return {"path": _format_path(path)} if path else {}
 
 
 # _sync/transaction.py: Runs a function over several keys, and repeats it until nothing that it has read has changed.
@@ -13254,7 +13291,8 @@ class Transaction:
     """One run of the function that you pass to `State.transact`. Nothing is written until the function returns.
 
     The function sees all keys as they were at one moment, with its own changes. Each part that it opens with `read`,
-    `edit`, `set` or `remove` must be unchanged at the commit, even if it was absent. Otherwise the function runs again.
+    `read_many`, `edit`, `set` or `remove` must be unchanged at the commit, even if it was absent. Otherwise the
+    function runs again.
 
     A `path` works as in `Edit`, and limits that check to a part of the key. A path with an index checks the whole list,
     and one with "id=" checks only the item. A transaction cannot list keys, so keep an index in a key of its own.
@@ -13281,12 +13319,40 @@ class Transaction:
 
         Pass a pydantic model or a dataclass as the type to get an instance of it.
         """
-        model = None if type is None else _ModelType(key + path, type, _REPAIR_IN_TRANSACTION)
+        model = _model_of(key, path, type)
         segments = _parse_path(path)
-        value = (self._open(key, segments)).read(segments)
-        if value is _ABSENT:
-            return default
-        return value if model is None else model.read(value)
+        return _as_result((self._open(key, segments)).read(segments), model, default)
+
+    @overload
+    def read_many(
+        self, keys: Iterable[str], type: None = None, *, path: str = ..., default: JSON = ...
+    ) -> list[JSON]: ...
+
+    @overload
+    def read_many(self, keys: Iterable[str], type: type[_Value], *, path: str = ...) -> list[_Value | None]: ...
+
+    @overload
+    def read_many(
+        self, keys: Iterable[str], type: type[_Value], *, path: str = ..., default: _Default
+    ) -> list[_Value | _Default]: ...
+
+    def read_many(
+        self, keys: Iterable[str], type: _ModelClass | None = None, *, path: str = "", default: JSON = None
+    ) -> list[JSON]:
+        """Returns what `read` returns for each key, in the same order, with one request for up to 100 keys.
+
+        Later calls of `read`, `edit`, `set` and `remove` for these parts need no request. So call this first, with all
+        keys that the function will use. Large values can take more requests, and a hub up to 0.7.0 takes one per key.
+        """
+        if isinstance(keys, (str, bytes)):
+            raise TypeError(f"keys must be a list of keys, not {keys!r}; use read for one key")
+        self._state.check_usable()
+        keys = list(keys)
+        drafts = {key: self._state.draft(key) for key in keys}
+        models = {key: _model_of(key, path, type) for key in drafts}
+        segments = _parse_path(path)
+        self._open_many(list(drafts), segments)
+        return [_as_result(drafts[key].read(segments), models[key], default) for key in keys]
 
     @overload
     def edit(self, key: str, type: None = None, *, path: str = ..., initial: JSON = ...) -> JSON: ...
@@ -13310,7 +13376,7 @@ class Transaction:
             TypeError: The value is a string, number, boolean or None. Use `read` and `set`.
             ValueError: The part overlaps another draft, and one of the two has a type.
         """
-        model = None if type is None else _ModelType(key + path, type, _REPAIR_IN_TRANSACTION)
+        model = _model_of(key, path, type)
         if initial is _OMITTED:
             initial = {}
         else:
@@ -13351,17 +13417,40 @@ class Transaction:
         must_confirm = False
         while (missing := draft.path_to_fetch(path)) is not None:
             request = self._state.read_request(key, missing, must_confirm=must_confirm)
-            try:
-                with _needing_transactions(is_new_route=True):
-                    response = self._swarm._call(
-                        "POST", f"/state/{_quote(key)}/read", request.body, is_read_only=True, has="check",
-                        patience=self._patience, headers=self._swarm.hub._consistency.level_headers)
-            except HubError as error:
-                if error.code == "check_failed":
-                    self._state.failed_check = error
-                raise
-            must_confirm = not self._state.receive(request, response)
+            with _needing_transactions(is_new_route=True):
+                response = self._send(f"/state/{_quote(key)}/read", request, has="check")
+            must_confirm = not self._state.receive(request, [response])
         return draft
+
+    def _open_many(self, keys: list[str], path: _Path) -> None:
+        hub = self._swarm.hub
+        must_confirm = False
+        while missing := self._state.parts_to_fetch(keys, path):
+            if not hub._can_read_many:
+                for key, _ in missing:
+                    self._open(key, path)
+                continue
+            request = self._state.read_many_request(missing, must_confirm=must_confirm)
+            try:
+                response = self._send("/read", request, has="parts")
+            except HubError as error:
+                if error.status not in (404, 405):
+                    raise
+                # If a single read works, the route is missing, and not the swarm.
+                self._open(missing[0][0], path)
+                hub._can_read_many = False
+            else:
+                must_confirm = not self._state.receive(request, response["parts"])
+
+    def _send(self, route: str, request: _ReadRequest, *, has: str) -> JSON:
+        try:
+            return self._swarm._call(
+                "POST", route, request.body, is_read_only=True, has=has, patience=self._patience,
+                headers=self._swarm.hub._consistency.level_headers)
+        except HubError as error:
+            if error.code == "check_failed":
+                self._state.failed_check = error
+            raise
 
     def _run(self, function: Callable[[Transaction], JSON]) -> PreparedChange[JSON] | HubError:
         """Returns the failed check if a read was stale, even if the function has caught that error."""
@@ -13375,6 +13464,16 @@ class Transaction:
         finally:
             state.has_ended = True
         return state.failed_check or PreparedChange(cast(list[Write], state.finish()), state.checks, result)
+
+
+def _model_of(key: str, path: str, type: _ModelClass | None) -> _ModelType | None:
+    return None if type is None else _ModelType(key + path, type, _REPAIR_IN_TRANSACTION)
+
+
+def _as_result(value: JSON, model: _ModelType | None, default: JSON) -> JSON:
+    if value is _ABSENT:
+        return default
+    return value if model is None else model.read(value)
 
 
 def _run_transaction(

@@ -51,6 +51,11 @@ class Relay:
                 return None
 
 
+def rejecting(field: str, response: bytes) -> Callable[[str, dict, Callable[[], bytes | None]], bytes | None]:
+    """Responds in the hub's place to each request whose body has `field`."""
+    return lambda _path, body, forward: response if field in body else forward()
+
+
 def applying_once(
     status: int, problem: dict[str, object], *, is_lost: bool = True
 ) -> Callable[[str, dict, Callable[[], bytes | None]], bytes | None]:

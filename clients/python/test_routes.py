@@ -3,7 +3,7 @@
 import contextlib
 import re
 
-from moaiflow import Hub, Member, Memory, State, Swarm, SynchronizedCopy
+from moaiflow import Hub, Member, Memory, State, Swarm, SynchronizedCopy, Transaction
 from real_hub import RealHub
 
 # test_package.py checks that the async client has the same methods.
@@ -67,6 +67,7 @@ METHODS = {
     "post questions/*/answer": Member.answer_question,
     "get questions/*/changes": Swarm.question_changes,
     "post questions/*/withdraw": Member.withdraw_question,
+    "post read": Transaction.read_many,
     "get replicas": Swarm.replicas,
     "get replicas/*": Swarm.replica,
     "delete replicas/*": Member.close_replica,

@@ -283,7 +283,7 @@ class CheckTests(TransactionTests):
         self.runs_of(add_up, lambda: self.bob.state.transact(lambda tx: add_room(tx, "b")))
         self.assertEqual(self.stored()["total"], 20)
         methods = {name for name in vars(Transaction) if not name.startswith("_")}
-        self.assertEqual(methods, {"append", "edit", "increment", "read", "remove", "set"})
+        self.assertEqual(methods, {"append", "edit", "increment", "read", "read_many", "remove", "set"})
 
     def test_a_batch_takes_readings_as_checks(self) -> None:
         self.store(doc={"a": 1, "b": 1})

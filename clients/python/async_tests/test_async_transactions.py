@@ -2,11 +2,13 @@
 
 import asyncio
 import logging
+import threading
 
-from support import AsyncHubTests, soon
+from support import DEADLINE, AsyncHubTests, soon
 
 # isort: split
 from moaiflow import AsyncTransaction, Lease
+from relay import Relay
 
 
 class AsyncTransactionTests(AsyncHubTests):
@@ -28,6 +30,49 @@ class AsyncTransactionTests(AsyncHubTests):
         await soon(asyncio.gather(steps(self.alice), steps(self.bob)))
         self.assertEqual({len(values) for values in seen}, {1})
         self.assertEqual([value async for _, value in self.swarm.state.items()], [{"n": 8}] * len(keys))
+
+    async def test_concurrent_reads_of_several_keys_see_one_state(self) -> None:
+        keys = [f"k{number}" for number in range(12)]
+        seen = []
+
+        async def step(tx: AsyncTransaction) -> None:
+            groups = await asyncio.gather(
+                *(tx.read_many(group, default=0) for group in (keys[:8], keys[4:], keys[::-3], keys[5:6])))
+            seen.append({value for group in groups for value in group})
+            for key in keys:
+                await tx.set(key, groups[0][0] + 1)
+
+        async def steps(member) -> None:
+            for _ in range(4):
+                await member.state.transact(step)
+
+        await soon(asyncio.gather(steps(self.alice), steps(self.bob)))
+        self.assertEqual({len(values) for values in seen}, {1})
+        self.assertEqual([value async for _, value in self.swarm.state.items()], [8] * len(keys))
+
+    async def test_a_write_between_two_concurrent_reads_of_several_keys_repeats_the_run(self) -> None:
+        first_is_read = threading.Event()
+        is_written = threading.Event()
+        seen = []
+
+        def intercept(_path, body, forward):
+            if body["parts"][0]["state_key"] == "c" and not is_written.is_set():
+                first_is_read.wait(DEADLINE)
+                is_written.set()
+                with self.hub.client as client:
+                    client.swarm().join("bob").state.transact(lambda tx: [tx.set(key, 1) for key in "abcd"])
+            response = forward()
+            first_is_read.set()
+            return response
+
+        async def look(tx: AsyncTransaction) -> None:
+            reads = await asyncio.gather(tx.read_many(["a", "b"]), tx.read_many(["c", "d"]), return_exceptions=True)
+            if all(isinstance(values, list) for values in reads):
+                seen.append(reads)
+
+        alice = self.client(Relay(self, self.hub.port, intercept).url).swarm().join("alice")
+        await soon(alice.state.transact(look))
+        self.assertEqual(seen, [[[1, 1], [1, 1]]])
 
     async def test_a_cancelled_function_commits_nothing(self) -> None:
         started = asyncio.Event()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import itertools
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from ._errors import HubError
@@ -10,15 +12,20 @@ from ._key_draft import _KeyDraft
 from ._models import JSON
 from ._paths import _format_path, _is_within, _parse_path, _Path
 
-# With at most this many checks, a read sends them at once. More would cost the hub time for every read of a large
-# transaction, and fewer would cost a second request whenever the key has changed since the first read.
+# With at most this many checks for each part that it reads, a request sends them at once. More would cost the hub time
+# for every read of a large transaction, and fewer would cost a second request whenever a key has changed since the
+# first read.
 _MAX_EAGER_CHECKS = 8
+# The hub's limit for the parts in one request.
+_MAX_READ_PARTS = 100
+
+# A key and a path in it.
+_KeyPath = tuple[str, _Path]
 
 
 @dataclass(frozen=True)
 class _ReadRequest:
-    key: str
-    path: _Path
+    parts: list[_KeyPath]
     body: dict[str, JSON]
     # The number of accepted reads whose checks the body has, or None if it has left them out.
     confirms: int | None
@@ -54,29 +61,58 @@ class _TransactionState:
     def checks(self) -> list[dict[str, JSON]]:
         return [check for draft in self._drafts.values() for check in draft.checks]
 
-    def read_request(self, key: str, path: _Path, *, must_confirm: bool) -> _ReadRequest:
-        body: dict[str, JSON] = {"path": _format_path(path)} if path else {}
-        if self._reads > _MAX_EAGER_CHECKS and not must_confirm:
-            return _ReadRequest(key, path, body, None)
-        return _ReadRequest(key, path, body | {"checks": self.checks} if self._reads else body, self._reads)
+    def parts_to_fetch(self, keys: Iterable[str], path: _Path) -> list[_KeyPath]:
+        """Returns the first parts that are not open, as many as fit in a request."""
+        missing = ((key, found) for key in keys if (found := self.draft(key).path_to_fetch(path)) is not None)
+        return list(itertools.islice(missing, _MAX_READ_PARTS))
 
-    def receive(self, request: _ReadRequest, response: dict[str, JSON]) -> bool:
-        """Returns False if the read must be sent again, to confirm the earlier reads."""
-        draft = self.draft(request.key)
-        path = _parse_path(response.get("path", ""))
-        if not _is_within(request.path, path):
-            raise ValueError(f"the hub has read {request.key}{response['path']} instead of {request.body.get('path')}")
-        epoch, _, revision = response["cursor"].rpartition("-")
+    def read_request(self, key: str, path: _Path, *, must_confirm: bool) -> _ReadRequest:
+        """A request to the route of one key."""
+        return self._request([(key, path)], _path_field(path), must_confirm)
+
+    def read_many_request(self, parts: list[_KeyPath], *, must_confirm: bool) -> _ReadRequest:
+        body = {"parts": [{"state_key": key} | _path_field(path) for key, path in parts]}
+        return self._request(parts, body, must_confirm)
+
+    def receive(self, request: _ReadRequest, readings: list[dict[str, JSON]]) -> bool:
+        """Takes the request's first parts, which the hub has read at one revision.
+
+        Returns False if a part must be requested again with the checks, because it is missing or may be newer than the
+        earlier reads.
+        """
+        self.check_usable()
+        if not 1 <= len(readings) <= len(request.parts):
+            raise ValueError(f"the hub has read {len(readings)} parts instead of {len(request.parts)}")
         # With asyncio, other reads can have been accepted since this one was sent.
-        if request.confirms == self._reads:
-            self._epoch = epoch
-            self._revision = int(revision)
-        elif not (epoch == self._epoch and response["unchanged_since"] <= self._revision <= int(revision)):
-            return False
-        self._reads += 1
-        draft.open(path, response.get("value", _ABSENT), response["check"])
-        return True
+        is_confirmed = request.confirms == self._reads
+        accepted = [
+            self._accept(key, path, reading, is_confirmed)
+            for (key, path), reading in zip(request.parts, readings, strict=False)]
+        return sum(accepted) == len(request.parts)
 
     def finish(self) -> list[dict[str, JSON]]:
         """Returns the writes."""
         return [write for draft in self._drafts.values() if (write := draft.finish())]
+
+    def _request(self, parts: list[_KeyPath], body: dict[str, JSON], must_confirm: bool) -> _ReadRequest:
+        if self._reads > _MAX_EAGER_CHECKS * len(parts) and not must_confirm:
+            return _ReadRequest(parts, body, None)
+        return _ReadRequest(parts, body | {"checks": self.checks} if self._reads else body, self._reads)
+
+    def _accept(self, key: str, requested: _Path, reading: dict[str, JSON], is_confirmed: bool) -> bool:
+        path = _parse_path(reading.get("path", ""))
+        if not _is_within(requested, path):
+            raise ValueError(f"the hub has read {key}{reading['path']} instead of {key}{_format_path(requested)}")
+        epoch, _, revision = reading["cursor"].rpartition("-")
+        if is_confirmed:
+            self._epoch = epoch
+            self._revision = int(revision)
+        elif not (epoch == self._epoch and reading["unchanged_since"] <= self._revision <= int(revision)):
+            return False
+        self._reads += 1
+        self._drafts[key].open(path, reading.get("value", _ABSENT), reading["check"])
+        return True
+
+
+def _path_field(path: _Path) -> dict[str, JSON]:
+    return {"path": _format_path(path)} if path else {}

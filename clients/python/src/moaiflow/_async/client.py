@@ -34,6 +34,9 @@ _MAX_ERROR_BYTES = 1 << 20
 class _AsyncClient:
     """The configuration of a client, and the request methods on which its API is built."""
 
+    # False once a hub has shown that it lacks the route that reads several keys.
+    _can_read_many = True
+
     def __init__(
         self, url: str | None = None, *, token: str | _AsyncTokenFunction | None = None, timeout: float = 30.0,
         patience: float = 30.0, consistency: _ConsistencyLevel = "session",

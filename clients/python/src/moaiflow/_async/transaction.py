@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import datetime
 import decimal
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
 
 from .._changes import PreparedChange
@@ -20,7 +20,7 @@ from .._models import _OMITTED, JSON
 from .._older_hubs import _needing_transactions
 from .._paths import _parse_path, _Path
 from .._retry import _conflict_pauses
-from .._transaction_state import _TransactionState
+from .._transaction_state import _ReadRequest, _TransactionState
 from .._unknown_fields import _has_model, _keep_unknown_fields
 from ..types import Write
 from .concurrency import _AsyncExecutor
@@ -39,7 +39,8 @@ class AsyncTransaction:
     """One run of the function that you pass to `AsyncState.transact`. Nothing is written until the function returns.
 
     The function sees all keys as they were at one moment, with its own changes. Each part that it opens with `read`,
-    `edit`, `set` or `remove` must be unchanged at the commit, even if it was absent. Otherwise the function runs again.
+    `read_many`, `edit`, `set` or `remove` must be unchanged at the commit, even if it was absent. Otherwise the
+    function runs again.
 
     A `path` works as in `Edit`, and limits that check to a part of the key. A path with an index checks the whole list,
     and one with "id=" checks only the item. A transaction cannot list keys, so keep an index in a key of its own.
@@ -66,12 +67,40 @@ class AsyncTransaction:
 
         Pass a pydantic model or a dataclass as the type to get an instance of it.
         """
-        model = None if type is None else _ModelType(key + path, type, _REPAIR_IN_TRANSACTION)
+        model = _model_of(key, path, type)
         segments = _parse_path(path)
-        value = (await self._open(key, segments)).read(segments)
-        if value is _ABSENT:
-            return default
-        return value if model is None else model.read(value)
+        return _as_result((await self._open(key, segments)).read(segments), model, default)
+
+    @overload
+    async def read_many(
+        self, keys: Iterable[str], type: None = None, *, path: str = ..., default: JSON = ...
+    ) -> list[JSON]: ...
+
+    @overload
+    async def read_many(self, keys: Iterable[str], type: type[_Value], *, path: str = ...) -> list[_Value | None]: ...
+
+    @overload
+    async def read_many(
+        self, keys: Iterable[str], type: type[_Value], *, path: str = ..., default: _Default
+    ) -> list[_Value | _Default]: ...
+
+    async def read_many(
+        self, keys: Iterable[str], type: _ModelClass | None = None, *, path: str = "", default: JSON = None
+    ) -> list[JSON]:
+        """Returns what `read` returns for each key, in the same order, with one request for up to 100 keys.
+
+        Later calls of `read`, `edit`, `set` and `remove` for these parts need no request. So call this first, with all
+        keys that the function will use. Large values can take more requests, and a hub up to 0.7.0 takes one per key.
+        """
+        if isinstance(keys, (str, bytes)):
+            raise TypeError(f"keys must be a list of keys, not {keys!r}; use read for one key")
+        self._state.check_usable()
+        keys = list(keys)
+        drafts = {key: self._state.draft(key) for key in keys}
+        models = {key: _model_of(key, path, type) for key in drafts}
+        segments = _parse_path(path)
+        await self._open_many(list(drafts), segments)
+        return [_as_result(drafts[key].read(segments), models[key], default) for key in keys]
 
     @overload
     async def edit(self, key: str, type: None = None, *, path: str = ..., initial: JSON = ...) -> JSON: ...
@@ -95,7 +124,7 @@ class AsyncTransaction:
             TypeError: The value is a string, number, boolean or None. Use `read` and `set`.
             ValueError: The part overlaps another draft, and one of the two has a type.
         """
-        model = None if type is None else _ModelType(key + path, type, _REPAIR_IN_TRANSACTION)
+        model = _model_of(key, path, type)
         if initial is _OMITTED:
             initial = {}
         else:
@@ -136,17 +165,40 @@ class AsyncTransaction:
         must_confirm = False
         while (missing := draft.path_to_fetch(path)) is not None:
             request = self._state.read_request(key, missing, must_confirm=must_confirm)
-            try:
-                with _needing_transactions(is_new_route=True):
-                    response = await self._swarm._call(
-                        "POST", f"/state/{_quote(key)}/read", request.body, is_read_only=True, has="check",
-                        patience=self._patience, headers=self._swarm.hub._consistency.level_headers)
-            except HubError as error:
-                if error.code == "check_failed":
-                    self._state.failed_check = error
-                raise
-            must_confirm = not self._state.receive(request, response)
+            with _needing_transactions(is_new_route=True):
+                response = await self._send(f"/state/{_quote(key)}/read", request, has="check")
+            must_confirm = not self._state.receive(request, [response])
         return draft
+
+    async def _open_many(self, keys: list[str], path: _Path) -> None:
+        hub = self._swarm.hub
+        must_confirm = False
+        while missing := self._state.parts_to_fetch(keys, path):
+            if not hub._can_read_many:
+                for key, _ in missing:
+                    await self._open(key, path)
+                continue
+            request = self._state.read_many_request(missing, must_confirm=must_confirm)
+            try:
+                response = await self._send("/read", request, has="parts")
+            except HubError as error:
+                if error.status not in (404, 405):
+                    raise
+                # If a single read works, the route is missing, and not the swarm.
+                await self._open(missing[0][0], path)
+                hub._can_read_many = False
+            else:
+                must_confirm = not self._state.receive(request, response["parts"])
+
+    async def _send(self, route: str, request: _ReadRequest, *, has: str) -> JSON:
+        try:
+            return await self._swarm._call(
+                "POST", route, request.body, is_read_only=True, has=has, patience=self._patience,
+                headers=self._swarm.hub._consistency.level_headers)
+        except HubError as error:
+            if error.code == "check_failed":
+                self._state.failed_check = error
+            raise
 
     async def _run(self, function: Callable[[AsyncTransaction], Awaitable[JSON]]) -> PreparedChange[JSON] | HubError:
         """Returns the failed check if a read was stale, even if the function has caught that error."""
@@ -160,6 +212,16 @@ class AsyncTransaction:
         finally:
             state.has_ended = True
         return state.failed_check or PreparedChange(cast(list[Write], state.finish()), state.checks, result)
+
+
+def _model_of(key: str, path: str, type: _ModelClass | None) -> _ModelType | None:
+    return None if type is None else _ModelType(key + path, type, _REPAIR_IN_TRANSACTION)
+
+
+def _as_result(value: JSON, model: _ModelType | None, default: JSON) -> JSON:
+    if value is _ABSENT:
+        return default
+    return value if model is None else model.read(value)
 
 
 async def _run_transaction(
