@@ -1036,6 +1036,7 @@ class LogEntry(_LogEntryBase, total=False):
     consensus: dict[str, Any]
     copies: dict[str, Any]
     copy_id: str
+    followers: list[int]
     journal: dict[str, Any]
     message: dict[str, Any]
     question: dict[str, Any]
@@ -4949,6 +4950,17 @@ def _needing_transactions(*, is_new_route: bool = False) -> Iterator[None]:
         if not (is_new_field or (is_new_route and lacks_route)):
             raise
         detail = "the hub is too old for transactions and checks; upgrade the hub"
+        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
+
+
+@contextlib.contextmanager
+def _needing_followers() -> Iterator[None]:
+    try:
+        yield
+    except HubError as error:
+        if error.field != "/with_followers" or "no such field" not in error.detail:
+            raise
+        detail = "the hub is too old for with_followers; upgrade the hub, or settle each edit by itself"
         raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
 
 
@@ -12745,18 +12757,24 @@ class _DocumentWriter:
 
     def settle(
         self, conflict: int | MergeConflict, *, prefer: _Side | None = None, choices: Sequence[_Side] | None = None,
-        discard: bool = False, id: str | None = None,
+        discard: bool = False, with_followers: bool = False, id: str | None = None,
     ) -> BatchOutcome:
         """Applies or discards a refused write. With tokens, settling another agent's write needs the admin role.
 
         Pass one of these: `prefer`, the side that wins every conflict; `choices`, one side for each item in the kept
         write's `conflicts`; or `discard=True`. Unless you discard the write, its other changes are applied too.
 
+        `with_followers` also settles the later edits of a copy that were refused because of this edit, in the same way
+        and atomically. It works with `prefer` and `discard`, but not with `choices`.
+
         Raises:
-            MergeConflict: The write has a conflict that was not reported before. It is now kept under a new id.
+            MergeConflict: A write has a conflict that was not reported before, so nothing was applied. Pass this error
+                to `settle` again, because the id may have changed.
         """
-        body = _without_none(agent_id=self.agent, prefer=prefer, choices=choices, discard=discard or None)
-        with _needing_documents():
+        body = _without_none(
+            agent_id=self.agent, prefer=prefer, choices=choices, discard=discard or None,
+            with_followers=with_followers or None)
+        with _needing_documents(), _needing_followers():
             return self._swarm._call(
                 "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
 

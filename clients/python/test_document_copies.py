@@ -7,7 +7,8 @@ import pytest
 import use_package  # noqa: F401
 
 # isort: split
-from moaiflow import EditRejected, HubError, WaitEnded
+from moaiflow import EditRejected, Hub, HubError, WaitEnded
+from network import Network
 from real_hub import SharedHubTests, eventually
 
 PLAN = {"notes": "one\ntwo\n", "owner": {"name": "ann", "team": "a"}, "steps": ["read"]}
@@ -63,6 +64,39 @@ class DocumentCopyTests(SharedHubTests):
         self.alice.state.settle(error.conflict_id, prefer="written")
         copy.flush()
         self.assertEqual(copy.value, {"state": "done"})
+
+    def test_an_edit_is_settled_together_with_the_edits_that_followed_it(self) -> None:
+        theirs = {"id": "x", "by": "bob", "tags": []}
+        for key, options, expected in [
+            ("discard", {"discard": True}, theirs), ("stored", {"prefer": "stored"}, theirs),
+            ("written", {"prefer": "written"}, {"id": "x", "by": "alice", "tags": ["urgent"]}),
+        ]:
+            with self.subTest(key):
+                first = self.refuse_an_item_and_its_tag(key, theirs)
+                with self.assertRaises(HubError):
+                    self.alice.state.settle(first, choices=["written"], with_followers=True)
+                self.alice.state.settle(first, with_followers=True, **options)
+                self.assertEqual(self.swarm.state.value(key), {"items": [expected]})
+                self.assertEqual(list(self.swarm.state.conflicts(key)), [])
+
+    def refuse_an_item_and_its_tag(self, key: str, theirs: dict) -> int:
+        """Alice adds and tags an item offline, and Bob adds another with its ID. Returns the first conflict's ID."""
+        self.alice.state.merge(key, {"items": []}, base=0)
+        network = Network(self, self.hub.port)
+        client = Hub(network.url)
+        self.addCleanup(client.close)
+        copy = client.swarm().join("alice").state.copy(key)
+        network.cut()
+        with copy.edit() as draft:
+            draft.value["items"].append({"id": "x", "by": "alice", "tags": []})
+        with copy.edit() as draft:
+            draft.value["items"][0]["tags"].append("urgent")
+        self.bob.state.update(key, lambda value: value["items"].append(theirs))
+        network.is_up = True
+        self.assertRaises(EditRejected, copy.flush)
+        copy.close()
+        _follower, first = self.swarm.state.conflicts(key)
+        return first["id"]
 
     def test_undoing_a_rejected_edit_does_not_erase_the_edit_of_another_agent(self) -> None:
         self.alice.state.merge("pool", {"busy": 0}, base=0)

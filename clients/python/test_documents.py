@@ -15,7 +15,7 @@ import moaiflow
 from impostor import answer
 from moaiflow import DocumentWrite, Edit, HubError, LeaseLost, MergeConflict
 from real_hub import SharedHubTests, together
-from relay import Relay, applying_once
+from relay import Relay, applying_once, rejecting
 
 GUESS = {"path": "", "line": 1, "reason": "both_changed", "value": "rm -rf /\n"}
 
@@ -261,6 +261,15 @@ class ConflictTests(DocumentTestCase):
                 self.assert_stored(key, expected)
                 self.assertIsNone(self.swarm.state.conflict(error))
                 self.assertRaisesRegex(HubError, "unknown_conflict", self.alice.state.settle, error.id, **options)
+
+    def test_an_older_hub_must_be_upgraded_for_followers(self) -> None:
+        problem = {"code": "invalid", "field": "/with_followers", "detail": "there is no such field here"}
+        alice, relay = self.via(rejecting("with_followers", answer(422, problem)))
+        error = self.collide()
+        with self.assertRaisesRegex(HubError, "upgrade the hub"):
+            alice.state.settle(error, discard=True, with_followers=True)
+        alice.state.settle(error, discard=True)
+        self.assertEqual(relay.bodies("settle")[-1], {"agent_id": "alice", "discard": True})
 
     def test_a_settlement_does_not_replace_a_newer_change(self) -> None:
         error = self.collide()

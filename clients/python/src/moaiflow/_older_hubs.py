@@ -104,6 +104,17 @@ def _needing_transactions(*, is_new_route: bool = False) -> Iterator[None]:
 
 
 @contextlib.contextmanager
+def _needing_followers() -> Iterator[None]:
+    try:
+        yield
+    except HubError as error:
+        if error.field != "/with_followers" or "no such field" not in error.detail:
+            raise
+        detail = "the hub is too old for with_followers; upgrade the hub, or settle each edit by itself"
+        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
+
+
+@contextlib.contextmanager
 def _needing_policy_route() -> Iterator[None]:
     try:
         yield

@@ -921,6 +921,7 @@ class LogEntry(_LogEntryBase, total=False):
     consensus: dict[str, Any]
     copies: dict[str, Any]
     copy_id: str
+    followers: list[int]
     journal: dict[str, Any]
     message: dict[str, Any]
     question: dict[str, Any]

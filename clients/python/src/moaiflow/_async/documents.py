@@ -14,7 +14,7 @@ from .._encoding import _encode_json, _idempotency_key, _quote, _without_none
 from .._errors import HubError, MergeConflict
 from .._models import _OMITTED, JSON
 from .._numeric_strings import _AutomaticOption
-from .._older_hubs import _needing_documents
+from .._older_hubs import _needing_documents, _needing_followers
 from .._retry import _conflict_pauses
 from .._typed_writes import _SENT_VALUES, _TypedWrite
 from ..types import BatchOutcome, KeptWrite, Write
@@ -151,18 +151,24 @@ class _AsyncDocumentWriter:
 
     async def settle(
         self, conflict: int | MergeConflict, *, prefer: _Side | None = None, choices: Sequence[_Side] | None = None,
-        discard: bool = False, id: str | None = None,
+        discard: bool = False, with_followers: bool = False, id: str | None = None,
     ) -> BatchOutcome:
         """Applies or discards a refused write. With tokens, settling another agent's write needs the admin role.
 
         Pass one of these: `prefer`, the side that wins every conflict; `choices`, one side for each item in the kept
         write's `conflicts`; or `discard=True`. Unless you discard the write, its other changes are applied too.
 
+        `with_followers` also settles the later edits of a copy that were refused because of this edit, in the same way
+        and atomically. It works with `prefer` and `discard`, but not with `choices`.
+
         Raises:
-            MergeConflict: The write has a conflict that was not reported before. It is now kept under a new id.
+            MergeConflict: A write has a conflict that was not reported before, so nothing was applied. Pass this error
+                to `settle` again, because the id may have changed.
         """
-        body = _without_none(agent_id=self.agent, prefer=prefer, choices=choices, discard=discard or None)
-        with _needing_documents():
+        body = _without_none(
+            agent_id=self.agent, prefer=prefer, choices=choices, discard=discard or None,
+            with_followers=with_followers or None)
+        with _needing_documents(), _needing_followers():
             return await self._swarm._call(
                 "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
 
