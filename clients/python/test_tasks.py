@@ -163,6 +163,13 @@ class TaskTests(SharedHubTests):
         self.bob.complete(lease.token)
         self.assertEqual(self.claim(self.bob).payload, "too much for bob")
 
+    def test_a_claim_for_a_capability_takes_only_its_tasks_and_needs_no_registration(self) -> None:
+        self.alice.add_task("needs nothing")
+        for capability in ("gpu", "review"):
+            self.alice.add_task(capability, required_capabilities=[capability])
+        self.assertEqual([lease.payload for lease in self.bob.claim(9, capability="review")], ["review"])
+        self.assertEqual(self.bob.claim(capability="review", wait_ms=10), [])
+
     def test_two_workers_do_each_of_fifty_tasks_once(self) -> None:
         """§9.3 a task has one holder at most"""
         ids = [self.alice.add_task(number)["id"] for number in range(50)]

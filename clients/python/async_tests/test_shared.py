@@ -82,6 +82,10 @@ class SharedTests(unittest.TestCase):
     def test_worker(self) -> None:
         self.check("test_worker", "SignalTests", "SyncOnlyTests")
 
+    @pytest.mark.real_time
+    def test_worker_cycles(self) -> None:
+        self.check("test_worker_cycles", "ThreadTests")
+
 
 if __name__ == "__main__":
     unittest.main()
