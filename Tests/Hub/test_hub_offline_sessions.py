@@ -22,6 +22,6 @@ def test_sessions_store_nothing_wrong_after_a_crash(tmp_path, release, is_trimme
             hub.kill()
             hub.start()
 
-        play(client, tmp_path, [hub], range(20 * is_trimmed, 20 * is_trimmed + 20), crash)
+        play(client, tmp_path, [hub], range(20 * is_trimmed, 20 * is_trimmed + 20), crash, is_trimmed)
         hub.kill()
         run("check", "--data", hub.data)

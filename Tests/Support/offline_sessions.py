@@ -1,14 +1,19 @@
 """Seeded offline sessions that clash with another agent on purpose (rules 5.12 to 5.14)."""
 
 import contextlib
+import json
 import random
 import socket
+
+from moaiflow import MergeConflict
 
 POLICY = {
     "pattern": "site-*",
     "merge": {"/budget": "sum", "/tokens": "sum", "/items/*/note": "text", "/*/note": "text", "/lead": {"key": "id"}},
     "schema": {"properties": {"budget": {"minimum": 0}}},
 }
+
+SETTLEMENTS = [{"discard": True}, {"prefer": "stored"}, {"prefer": "written"}]
 
 
 def record(name, by):
@@ -20,7 +25,11 @@ def document(title):
 
 
 class Session:
-    """The agent `field` edits in several openings of a store. Only its tokens and its ratings of "old" may arrive."""
+    """The agent `field` edits in several openings of a store. Only its tokens and its ratings of "old" may arrive.
+
+    Its item and its notes for Ann arrive only if it then settles them as "written". The hub does not keep its spending,
+    which the schema refuses.
+    """
 
     def __init__(self, client, seed, folder):
         self.client = client
@@ -29,6 +38,9 @@ class Session:
         self.store = folder / self.key
         self.is_recreated = seed % 5 == 0
         self.expected = document("school" if self.is_recreated else "mill")
+        self.settlement = SETTLEMENTS[seed % 3]
+        # The copy's value after its last offline edit.
+        self.written = None
 
     def open(self, url):
         return self.client.Hub(url).swarm().join("field").state.copy(self.key, store=self.store)
@@ -43,6 +55,7 @@ class Session:
                     for _ in range(self.random.randint(1, 4)):
                         with copy.edit() as draft:
                             self.change(draft.value)
+                    self.written = json.loads(json.dumps(copy.value))
 
     def change(self, value):
         arrives = {} if self.is_recreated else self.expected
@@ -78,9 +91,29 @@ class Session:
                 finish()
         assert office.value(self.key) == self.expected, self.key
 
+    def settle(self, field, is_trimmed):
+        """`field` is the state of the current client, because released clients cannot settle followers."""
+        # The item and the lead each take one settlement, and one more if a follower has a new conflict.
+        for _ in range(4):
+            if kept := list(field.conflicts(self.key)):
+                with contextlib.suppress(MergeConflict):
+                    field.settle(kept[-1]["id"], with_followers=True, **self.settlement)
+        assert list(field.conflicts(self.key)) == [], self.key
+        assert field.value(self.key) == self.meant(is_trimmed), (self.key, self.settlement)
 
-def play(client, folder, hubs, seeds, between=lambda: None):
-    """The copies leave from the first hub, and return to the last."""
+    def meant(self, is_trimmed):
+        if self.settlement != {"prefer": "written"}:
+            return self.expected
+        if self.is_recreated:
+            # After a trim, no edit can bring the deleted document back.
+            return self.expected if is_trimmed else self.written
+        old, theirs = self.expected["items"]
+        lead = self.written["lead"] if self.written["lead"]["note"] else self.expected["lead"]
+        return self.expected | {"items": [old, *(self.written["items"][1:] or [theirs])], "lead": lead}
+
+
+def play(client, folder, hubs, seeds, between=lambda: None, is_trimmed=False):
+    """The copies leave from the first hub, and return to the last. Pass `is_trimmed` if `between` trims."""
     swarm = hubs[0].client.swarm()
     swarm.set_policy(POLICY)
     office = swarm.join("office").state
@@ -91,3 +124,4 @@ def play(client, folder, hubs, seeds, between=lambda: None):
     between()
     for session in sessions:
         session.come_back(hubs[-1].url, hubs[-1].client.swarm().state)
+        session.settle(hubs[-1].client.swarm().join("field").state, is_trimmed)
