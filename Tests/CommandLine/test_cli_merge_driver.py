@@ -1,24 +1,28 @@
 """`moai-flow merge` as git's merge driver, and the guesses that commands print."""
 
 import json
+import re
 
 import pytest
 from test_cli_documents import Shell
 
 DRIVER = "moai-flow merge -- %O %A %B %P"
+IDENTITY = ("-c", "user.name=Ann", "-c", "user.email=ann@example.com")
+CHANGELOG = "# Changes\n\n## Unreleased\n\n- Carts\n- Coupons\n\n## 1.0\n\n- The first release\n"
 
 
 class Repository:
     def __init__(self, folder, driver=DRIVER):
         self.shell = Shell(folder)
         self.folder = folder
+        # The standard error of the last merge.
+        self.errors = ""
         self.git("init", "--initial-branch", "main")
         self.git("config", "merge.moai.driver", driver)
         (folder / ".git/info/attributes").write_text("* merge=moai\n")
 
     def git(self, *arguments, status=0):
-        identity = ("-c", "user.name=Ann", "-c", "user.email=ann@example.com")
-        return self.shell.run("git", *identity, *arguments, status=status)[0]
+        return self.shell.run("git", *IDENTITY, *arguments, status=status)[0]
 
     def commit(self, name, content):
         if content is not None:
@@ -32,7 +36,7 @@ class Repository:
         self.commit(name, theirs)
         self.git("checkout", "main")
         self.commit(name, ours)
-        self.git("merge", "other", status=status)
+        self.errors = self.shell.run("git", *IDENTITY, "merge", "other", status=status)[1]
         return (self.folder / name).read_bytes()
 
 
@@ -47,6 +51,29 @@ def test_a_guess_is_a_conflict_with_markers(tmp_path):
     merged = repository.merge("clean.sh", "x\nls -rf build\n", "x\nrm -rf build\n", "y\nls -rf /\n", status=1)
     assert merged == b"<<<<<<< ours\nx\nrm -rf build\n=======\ny\nls -rf /\n>>>>>>> theirs\n"
     assert repository.git("diff", "--name-only", "--diff-filter=U") == "clean.sh\n"
+
+
+def test_a_guess_that_git_merges_cleanly_succeeds_with_a_warning(tmp_path):
+    repository = Repository(tmp_path)
+    added = CHANGELOG.replace("- Coupons\n", "- Coupons\n- Search\n")
+    merged = repository.merge("CHANGELOG.md", CHANGELOG, CHANGELOG.replace("Unreleased", "1.1"), added)
+    assert merged.decode() == added.replace("Unreleased", "1.1")
+    assert re.fullmatch(r"warning: CHANGELOG\.md line 3: .*; read the result\n", repository.errors)
+
+
+def test_a_merge_without_a_guess_has_no_warning(tmp_path):
+    repository = Repository(tmp_path)
+    added = CHANGELOG.replace("- Coupons\n", "- Coupons\n- Search\n")
+    merged = repository.merge("CHANGELOG.md", CHANGELOG, CHANGELOG.replace("first", "initial"), added)
+    assert (merged.decode(), repository.errors) == (added.replace("first", "initial"), "")
+
+
+@pytest.mark.parametrize("side", ["ours", "theirs"])
+@pytest.mark.parametrize(("before", "after"), [("", "\ufeff"), ("\ufeff", "")], ids=["added", "removed"])
+def test_the_command_keeps_one_sides_change_of_the_byte_order_mark(tmp_path, before, after, side):
+    old, new = "Steps\n\nPack\n", "Steps\n\nShip\n"
+    sides = [after + old, before + new] if side == "ours" else [before + new, after + old]
+    assert Shell(tmp_path).merge_files(".txt", before + old, *sides) == (after + new, "")
 
 
 def test_a_json_file_that_both_sides_added_merges(tmp_path):

@@ -72,6 +72,33 @@ def test_retention_erases_a_swarm_that_nobody_uses_after_a_crash(hub):
     assert_erased(hub, planted)
 
 
+@pytest.mark.parametrize("cause", ["trim", "retention"])
+def test_a_decided_proposal_says_that_its_values_are_erased(hub, cause):
+    with hub.client as client:
+        client.create_swarm("votes", {"retention": {"history_ms": HOUR_MS}} if cause == "retention" else {})
+        swarm = client.swarm("votes")
+        ann = swarm.join("ann")
+        ann.register()
+        decided = ann.propose("Raise the limit?", on_approval=[{"state_key": "limit", "value": 50}])["id"]
+        ann.vote(decided, "for")
+        before = swarm.proposal(decided, wait_ms=30_000)
+        assert before["applied"] and before["on_approval"] and "erased" not in before
+        if cause == "trim":
+            undecided = ann.propose("Lower the limit?", on_approval=[{"state_key": "limit", "value": 5}])
+            run("swarms", "trim", "votes", "--yes", "--hub", hub.url)
+            assert swarm.proposal(undecided["id"])["on_approval"] == undecided["on_approval"]
+            assert "erased" not in swarm.proposal(undecided["id"])
+        else:
+            # The agent's timeout would add an entry, and only a quiet swarm is erased at once (§6.4).
+            ann.unregister()
+            revision = swarm.status()["revision"]
+            hub.advance(HOUR_MS + 1)
+            eventually(lambda: swarm.status()["horizon"] >= revision)
+        after = swarm.proposal(decided)
+        assert (after["erased"], after["applied"], after["on_approval"]) == (True, True, [])
+        assert swarm.state.value("limit") == 50
+
+
 def test_a_trim_reports_what_still_holds_removed_content(hub):
     ann, bob = (Caller(hub, "default", name) for name in ("ann", "bob"))
     base = ok(ann.merge(merge={"note": secret("kept")}))["base"]

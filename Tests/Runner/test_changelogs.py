@@ -179,6 +179,17 @@ class Changelogs(RunnerTest):
         self.assertEqual(result.status, 0, result.text)
         self.assertIn(WARNING.format(LOG), result.text)
 
+    def test_land_warns_if_git_cleanly_merges_an_unreleased_entry_into_a_release(self):
+        base = ADDED + RELEASED
+        with_entry = ADDED + "- Search\n" + RELEASED
+        self.commit_files({LOG: base})
+        self.run_versions(base.replace("Unreleased", "1.1"))
+        self.commit_files({LOG: with_entry})
+        result = self.attempt(self.project, "moai-flow", "land", "HEAD", "--check", "true")
+        self.assertEqual(result.status, 0, result.text)
+        self.assertEqual(self.landed_bytes().decode(), with_entry.replace("Unreleased", "1.1"))
+        self.assertRegex(result.text, r"CHANGELOG\.md.*[Rr]ead the result")
+
     @pytest.mark.slow
     def test_moving_the_target_to_a_new_base_is_reported(self):
         self.commit_files({LOG: ADDED})
