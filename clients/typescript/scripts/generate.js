@@ -56,6 +56,7 @@ const ROUTES = {
   "POST ~/questions/{question}/answer": "question",
   "GET ~/questions/{question}/changes": "changes",
   "POST ~/questions/{question}/withdraw": "question",
+  "POST ~/read": "parts",
   "GET ~/reservations": "reservations",
   "POST ~/reservations": "token",
   "POST ~/reservations/release": "released",

@@ -50,6 +50,7 @@ export const MARKERS = {
   "POST ~/questions/{question}/answer": "question",
   "GET ~/questions/{question}/changes": "changes",
   "POST ~/questions/{question}/withdraw": "question",
+  "POST ~/read": "parts",
   "GET ~/reservations": "reservations",
   "POST ~/reservations": "token",
   "POST ~/reservations/release": "released",

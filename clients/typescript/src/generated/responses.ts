@@ -723,6 +723,7 @@ export interface LogEntry {
   consensus?: Record<string, Json>;
   copies?: Record<string, Json>;
   copyId?: string;
+  followers?: Array<number>;
   journal?: Record<string, Json>;
   message?: Record<string, Json>;
   outcome: LogOutcome;

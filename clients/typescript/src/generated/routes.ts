@@ -219,6 +219,7 @@ export interface Routes {
       choices?: ReadonlyArray<"stored" | "written">;
       discard?: boolean;
       prefer?: "stored" | "written";
+      withFollowers?: boolean;
     };
     response: Responses.BatchResult;
   };
@@ -549,6 +550,22 @@ export interface Routes {
     body: {agentId?: string};
     response: Responses.Question;
   };
+  "POST ~/read": {
+    body: {
+      checks?: ReadonlyArray<Requests.Check>;
+      parts: ReadonlyArray<{path?: string; stateKey: string}>;
+    };
+    response: {
+      parts: Array<{
+        check: string;
+        cursor: string;
+        path: string;
+        stateKey: string;
+        unchangedSince: number;
+        value?: Json;
+      }>;
+    };
+  };
   "GET ~/reservations": {
     query: {after?: string; file?: string; limit?: number};
     response: {
@@ -838,7 +855,16 @@ export interface Routes {
     };
   };
   "POST ~/tasks/complete": {
-    body: {agentId?: string; completions: ReadonlyArray<Requests.Completion>};
+    body: {
+      agentId?: string;
+      claim?: {
+        capability?: string;
+        count?: number;
+        leaseMs?: number;
+        separateFiles?: boolean;
+      };
+      completions: ReadonlyArray<Requests.Completion>;
+    };
     response: {
       results: Array<{
         error?: {
@@ -894,6 +920,7 @@ export interface Routes {
         revision?: number;
         state?: "completed";
       }>;
+      tasks?: Array<Responses.TaskClaim>;
     };
   };
   "POST ~/tasks/plan": {
