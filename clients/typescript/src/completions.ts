@@ -3,9 +3,9 @@ import {PreparedWrites} from "./documents/writes.js";
 import {HubError, mayRecover, UnreachableError} from "./errors.js";
 import type {Completion} from "./generated/requests.js";
 import {stringify} from "./json.js";
+import type {NextClaims, Slot, SlotCompletion} from "./next-claims.js";
 import {nodeModule} from "./platform/node-modules.js";
 import {utf8Length} from "./platform/utf8.js";
-import type {Tasks} from "./tasks.js";
 import type {Delivery} from "./transport/transport.js";
 
 const MAX_BATCH_SIZE = 1000;
@@ -17,8 +17,7 @@ export const REPORT: Delivery = {
   outlivesClose: true
 };
 
-interface Pending {
-  completion: Completion;
+interface Pending extends SlotCompletion {
   bytes: number;
   resolve: (outcome: unknown) => void;
   reject: (error: unknown) => void;
@@ -33,13 +32,14 @@ export class CompletionQueue {
   private isFlushing = false;
   private hubHasBatches = true;
 
-  constructor(private readonly api: Api, private readonly tasks: Tasks, private readonly agentId: string) {}
+  constructor(private readonly api: Api, private readonly nextClaims: NextClaims, private readonly agentId: string) {}
 
-  complete(given: Completion): Promise<unknown> {
+  /** With a `slot`, the same request also claims the next task for it. */
+  complete(given: Completion, slot: Slot|undefined): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const completion = {...given, writes: new PreparedWrites(this.api, given.writes).writes};
       // A result that is not JSON throws here, so it cannot fail the other tasks of a batch.
-      this.pending.push({completion, bytes: utf8Length(stringify(completion)), resolve, reject});
+      this.pending.push({completion, slot, bytes: utf8Length(stringify(completion)), resolve, reject});
       if (!this.isFlushing) void this.flush();
     });
   }
@@ -60,9 +60,9 @@ export class CompletionQueue {
   }
 
   private async send(batch: Pending[]): Promise<void> {
-    if (batch.length > 1 && this.hubHasBatches) {
+    if (this.hubHasBatches && (batch.length > 1 || this.nextClaims.countFor(batch) > 0)) {
       try {
-        const outcomes = await this.tasks.completeMany(batch.map(item => item.completion), REPORT);
+        const outcomes = await this.nextClaims.complete(batch, REPORT);
         return batch.forEach((item, i) => (outcomes[i] instanceof HubError ? item.reject : item.resolve)(outcomes[i]));
       } catch (error) {
         if (error instanceof UnreachableError || (error instanceof HubError && mayRecover(error))) {

@@ -24,6 +24,8 @@ export type ClaimOptions = Fields<"POST ~/tasks/claim">;
 export type TakeOptions = Fields<"POST ~/tasks/{task}/claim">;
 export type CompletionOutcome = TaskCompletion|HubError;
 export type FailOptions = Fields<"POST ~/tasks/{task}/fail", "token"|"reason">;
+/** @internal */
+export type CompletionClaim = NonNullable<Fields<"POST ~/tasks/complete">["claim"]>;
 
 const FINISHED: readonly TaskState[] = ["completed", "dead", "cancelled"];
 
@@ -178,16 +180,26 @@ export class Tasks extends TaskReader {
 
   /** Completes up to 1,000 tasks in one request. Returns the result or the error of each, in order. Needs hub 0.3. */
   async completeMany(completions: readonly Completion[], options: WriteOptions = {}): Promise<CompletionOutcome[]> {
+    return (await this.completeAndClaim(completions, undefined, options)).outcomes;
+  }
+
+  /**
+   * The claim follows the completions in the same commit, even if they fail.
+   * @internal
+   */
+  async completeAndClaim(completions: readonly Completion[], claim: CompletionClaim|undefined, options: WriteOptions):
+      Promise<{outcomes: CompletionOutcome[], tasks: TaskClaim[]}> {
     const prepared = completions.map(completion => new PreparedWrites(this.api, completion.writes));
     const items = completions.map((completion, index) => ({...completion, writes: prepared[index]?.writes}));
-    const body = {completions: items, agentId: this.agentId};
+    const body = {completions: items, claim, agentId: this.agentId};
     const sent = this.api.call("POST ~/tasks/complete", {body}, options);
     completions.forEach(({token}, index) => noteCompletion(token, sent.then(({results}) => !results[index]?.error)));
-    const {results} = await sent;
-    return results.map(({error, ...completed}, index) => {
+    const {results, tasks = []} = await sent;
+    const outcomes = results.map(({error, ...completed}, index) => {
       prepared[index]?.remember(completed.keys);
       return error ? errorFor(error as Problem, `completing task ${completed.id}`) : completed as TaskCompletion;
     });
+    return {outcomes, tasks};
   }
 
   /** Reports a failed attempt. The task is retried after `afterMs`, unless `retry` is false or no attempt is left. */

@@ -7,11 +7,13 @@ import {hasCode, mayRecover, MoaiFlowError} from "./errors.js";
 import {Handler, Job, TaskFailure, WorkOptions, WorkSummary} from "./job.js";
 import {currentEnclosure, newHandlerScope} from "./lock-scope.js";
 import type {Locks} from "./locks.js";
+import {ClaimTerms, NextClaims, PAUSE_AFTER_OUTAGE_MS, Slot} from "./next-claims.js";
 import {checkDuration} from "./options.js";
 import {nodeModule} from "./platform/node-modules.js";
 import {Renewal} from "./renewal.js";
 import {runAsHandler} from "./running-handlers.js";
 import {TaskRetries} from "./task-retries.js";
+import {labelFor, reasonFor} from "./task-text.js";
 import type {ClaimedTask, Tasks} from "./tasks.js";
 import {HandlerTimeout, TimeLimit} from "./time-limit.js";
 import {runTraced} from "./tracing.js";
@@ -22,21 +24,24 @@ import {guardExit, runGuarded} from "./watchdog/exit-guard.js";
 import {Watchdog} from "./watchdog/watchdog.js";
 
 const MAX_CLAIM_SIZE = 1000;
-const MAX_REASON_BYTES = 1024;
-const PAUSE_AFTER_OUTAGE_MS = 1000;
 // How long one claim waits for a retry or a skipped task, which another worker may get instead.
 const RETRY_WAIT_MS = 1000;
 // How long a claimed task waits for the handlers that use its files: one day.
 const TASK_FILES_WAIT_MS = 86_400_000;
 
-/** One call of `Member.work`. A task occupies a slot from its claim until the hub has recorded its outcome. */
+/**
+ * One call of `Member.work`. A task occupies a slot from its claim until the hub has recorded its outcome. A completion
+ * claims the next task for its own slot, and the main loop claims for the free slots.
+ */
 export class Worker<Payload> {
   private readonly concurrency: number;
   private readonly leaseMs: number;
   private readonly graceMs: number;
+  private readonly claimTerms: ClaimTerms;
   private readonly retries: TaskRetries;
   private readonly timeLimit: TimeLimit;
   private readonly watchdog: Watchdog;
+  private readonly nextClaims: NextClaims;
   private readonly completions: CompletionQueue;
   private readonly enclosure = currentEnclosure();
   private readonly running = new Set<Promise<void>>();
@@ -45,6 +50,7 @@ export class Worker<Payload> {
   private readonly stopping: Scope;
   /** Aborted when the worker no longer waits for its handlers. */
   private readonly abandoning: Scope;
+  private endedCount = 0;
   private wake: (() => void)|undefined;
 
   constructor(
@@ -61,9 +67,12 @@ export class Worker<Payload> {
     this.retries = new TaskRetries(options.retryDelayMs ?? 1000, options.maxRetryDelayMs ?? 30_000);
     this.timeLimit = new TimeLimit(options.timeoutMs ?? Infinity, api.transport.warn, () => this.wake?.());
     this.watchdog = new Watchdog(api, agentId, this.leaseMs);
-    this.completions = new CompletionQueue(api, tasks, agentId);
     this.stopping = api.transport.scope(options.signal);
     this.abandoning = api.transport.scope(undefined);
+    // A claim that separates files would skip the tasks whose files an enclosing block holds.
+    this.claimTerms = {leaseMs: this.leaseMs, separateFiles: !this.enclosure.hasFiles};
+    this.nextClaims = new NextClaims(api, tasks, this.watchdog, this.claimTerms, this.stopping.signal);
+    this.completions = new CompletionQueue(api, this.nextClaims, agentId);
   }
 
   async run(): Promise<WorkSummary> {
@@ -101,16 +110,15 @@ export class Worker<Payload> {
       // A batch of completions frees several slots at once, and one claim should fill them all.
       await nodeModule("node:timers/promises").setImmediate();
       const busy = this.running.size;
+      const {endedCount} = this;
       const count = Math.min(this.freeSlots, MAX_CLAIM_SIZE);
       if (count <= 0) continue;
       const requestedAt = performance.now();
       let expectsMore = this.retries.arePending(requestedAt);
       let claimed: Array<ClaimedTask<Payload>>;
-      this.watchdog.setClaiming(true);
       try {
-        // A claim that separates files would skip the tasks whose files an enclosing block holds.
-        const request = {count, leaseMs: this.leaseMs, separateFiles: !this.enclosure.hasFiles, waitMs, signal};
-        const {tasks, awaitsOwnFiles} = await this.tasks.claimWithOutlook<Payload>(request);
+        const claim = () => this.tasks.claimWithOutlook<Payload>({...this.claimTerms, count, waitMs, signal});
+        const {tasks, awaitsOwnFiles} = await this.watchdog.guardClaim(claim);
         claimed = tasks;
         expectsMore ||= busy === 0 && awaitsOwnFiles;
       } catch (error) {
@@ -122,9 +130,6 @@ export class Worker<Payload> {
       hasReachedHub = true;
       // A claim that does not wait is cheaper for the hub.
       waitMs = stopWhenIdle || claimed.length > 0 ? 0 : MAX_WAIT_MS;
-      // The first handler may block before the others have started.
-      for (const task of claimed) this.watchdog.hold(task.lease.token, labelFor(task));
-      this.watchdog.setClaiming(false);
       for (const task of claimed) this.start(task, requestedAt);
       if (!stopWhenIdle || claimed.length > 0) continue;
       if (expectsMore) {
@@ -132,7 +137,7 @@ export class Worker<Payload> {
       } else {
         if (busy === 0) return;
         // A running task may be the dependency of another.
-        if (this.running.size === busy) await this.slotFreed();
+        if (this.endedCount === endedCount) await this.slotFreed();
       }
     }
   }
@@ -141,22 +146,34 @@ export class Worker<Payload> {
     return this.concurrency - this.running.size - this.timeLimit.occupiedSlots;
   }
 
+  /** Whether an occupied slot may go on to another task. Abandoned handlers may have used up the slot meanwhile. */
+  private get canKeepSlot(): boolean {
+    return !this.stopping.signal.aborted && this.freeSlots >= 0;
+  }
+
   private slotFreed(): Promise<void> {
     return abortable(new Promise(resolve => this.wake = resolve), this.stopping.signal);
   }
 
   private start(task: ClaimedTask<Payload>, requestedAt: number): void {
     this.retries.claimed(task.id);
-    const finished: Promise<void> = this.process(task, requestedAt).then(outcome => {
+    const slot: Slot = {wantsNext: () => this.canKeepSlot};
+    // The next task starts here, so that it does not inherit the async context of this task's handler.
+    const finished: Promise<void> = this.process(task, requestedAt, slot).then(async outcome => {
       this.summary[outcome]++;
+      const {next} = slot;
+      const startsNext = this.canKeepSlot;
+      if (next && !startsNext) await this.nextClaims.release([next.task]);
       this.running.delete(finished);
+      if (next && startsNext) this.start(next.task as ClaimedTask<Payload>, next.requestedAt);
+      this.endedCount++;
       this.wake?.();
     });
     this.running.add(finished);
   }
 
   /** Runs the handler under a renewed lease, and reports the outcome to the hub. Never rejects. */
-  private async process(task: ClaimedTask<Payload>, requestedAt: number): Promise<keyof WorkSummary> {
+  private async process(task: ClaimedTask<Payload>, requestedAt: number, slot: Slot): Promise<keyof WorkSummary> {
     const {token} = task.lease;
     const path = pathOfLease(token);
     const body = {token, agentId: this.agentId};
@@ -171,12 +188,12 @@ export class Worker<Payload> {
       if (!await watch.isCompleted() && isHandling) scope.abort(error);
     });
     try {
-      const [handled] = await Promise.allSettled([this.handleInTurn(job, scope)]);
+      const [handled] = await Promise.allSettled([this.handleInTurn(job, scope, slot)]);
       isHandling = false;
       if (await watch.isCompleted()) return this.acceptOwnCompletion(job, handled);
       if (scope.signal.reason instanceof HandlerTimeout) return await this.fail(job, scope.signal.reason);
       if (scope.signal.aborted && scope.signal.reason !== this.abandoning.signal.reason) throw scope.signal.reason;
-      if (handled.status === "fulfilled") return await this.complete(job, handled.value);
+      if (handled.status === "fulfilled") return await this.complete(job, handled.value, slot);
       if (!this.abandoning.signal.aborted) return await this.fail(job, handled.reason);
       await this.api.call("POST ~/tasks/{task}/release", {path, body}, CLEANUP);
       return "released";
@@ -191,20 +208,20 @@ export class Worker<Payload> {
     }
   }
 
-  private async handleInTurn(job: Job<Payload>, controller: Scope): Promise<unknown> {
+  private async handleInTurn(job: Job<Payload>, controller: Scope, slot: Slot): Promise<unknown> {
     const {files, lease: {token}, signal} = job;
     const scope = newHandlerScope(this.enclosure, token);
     if (this.enclosure.block.length > 0 && files?.length) {
       // Inside a block, the hub keeps handlers apart by their locks, but not by their tasks' files.
       await this.locks.acquire({files, lease: token, scope, waitMs: TASK_FILES_WAIT_MS, signal});
     }
-    return this.timeLimit.enforce(this.handle(job, scope, controller), controller, this.abandoning.signal);
+    return this.timeLimit.enforce(this.handle(job, scope, controller, slot), controller, this.abandoning.signal);
   }
 
-  private async handle(job: Job<Payload>, scope: readonly string[], controller: Scope): Promise<unknown> {
+  private async handle(job: Job<Payload>, scope: readonly string[], controller: Scope, slot: Slot): Promise<unknown> {
     const finish = async(): Promise<unknown> => {
       const returned = await this.handler(job);
-      return isTransactionFunction(returned) ? this.completeWith(job, returned, controller) : returned;
+      return isTransactionFunction(returned) ? this.completeWith(job, returned, controller, slot) : returned;
     };
     const run = () => runAsHandler(scope, () => runTraced(job, finish));
     return runGuarded(run, cause => {
@@ -214,7 +231,8 @@ export class Worker<Payload> {
   }
 
   /** Counts as part of the handler, so that the time limit and a shutdown also end the transaction. */
-  private async completeWith(job: Job<Payload>, change: TransactionFunction, controller: Scope): Promise<void> {
+  private async completeWith(job: Job<Payload>, change: TransactionFunction, controller: Scope, slot: Slot):
+      Promise<void> {
     const {lease: {token}, signal} = job;
     const pushed = {writes: job.writes.splice(0), messages: job.messages.splice(0)};
     const run: TransactionFunction = tx => {
@@ -223,14 +241,17 @@ export class Worker<Payload> {
       job.messages.length = 0;
       return change(tx);
     };
+    let commits = 0;
     await runTransaction(this.api, run, {signal}, async ({writes, checks, result}) => {
-      const sent = this.completions.complete({
+      const completion = {
         token,
         result,
         writes: unlessEmpty([...pushed.writes, ...job.writes.splice(0), ...writes]),
         checks: unlessEmpty(checks),
         messages: unlessEmpty([...pushed.messages, ...job.messages.splice(0)]),
-      });
+      };
+      // After one conflict another is likely, and each conflict would cost the release of a claimed task.
+      const sent = this.completions.complete(completion, commits++ === 0 ? slot : undefined);
       noteCompletion(token, sent.then(() => true));
       await sent.catch((error: unknown) => {
         if (isLost(error)) controller.abort(error);
@@ -250,13 +271,13 @@ export class Worker<Payload> {
     return "completed";
   }
 
-  private async complete(job: Job<Payload>, returned: unknown): Promise<keyof WorkSummary> {
+  private async complete(job: Job<Payload>, returned: unknown, slot: Slot): Promise<keyof WorkSummary> {
     // The handler `job => copy.edit(…)` has no result.
     const result = isEditHandle(returned) ? undefined : returned;
     const writes = unlessEmpty(job.writes);
     const messages = unlessEmpty(job.messages);
     try {
-      await this.completions.complete({token: job.lease.token, result, writes, messages});
+      await this.completions.complete({token: job.lease.token, result, writes, messages}, slot);
       return "completed";
     } catch (error) {
       if (isLost(error)) throw error;
@@ -294,21 +315,4 @@ function isTransactionFunction(returned: unknown): returned is TransactionFuncti
 /** Whether a completion has failed because the lease has ended or the hub did not respond. */
 function isLost(error: unknown): boolean {
   return mayRecover(error) || hasCode(error, "lease_lost", "wrong_state");
-}
-
-function labelFor(task: ClaimedTask<unknown>): string {
-  return `task ${task.number ?? task.id}`;
-}
-
-/** Describes anything that can be thrown, as well-formed text within the hub's limit. */
-function reasonFor(error: unknown): string {
-  let text: string;
-  try {
-    text = error instanceof TaskFailure ? error.message : String(error);
-  } catch {
-    text = "";
-  }
-  const bytes = new Uint8Array(MAX_REASON_BYTES);
-  const {written} = new TextEncoder().encodeInto(text.trim() || "the handler failed without a message", bytes);
-  return new TextDecoder().decode(bytes.subarray(0, written));
 }

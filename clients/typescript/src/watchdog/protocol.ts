@@ -16,8 +16,8 @@ export interface Setup {
   intervalMs: number;
   /** A shared counter, which the worker's event loop increments. */
   ticks: Int32Array;
-  /** A shared flag, which is 1 while a claim is in flight. */
-  isClaiming: Int32Array;
+  /** A shared counter of the claims that are in flight. */
+  claims: Int32Array;
 }
 
 interface Hold {

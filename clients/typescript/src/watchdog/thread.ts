@@ -58,7 +58,7 @@ async function keepAlive(): Promise<void> {
   if (performance.now() - renewedAt < leaseMs / 6) return renew(tokens.slice(-1));
   renewedAt = performance.now();
   await renew(tokens);
-  if (Atomics.load(setup.isClaiming, 0)) await renew(await unknownLeases().catch(() => []));
+  if (Atomics.load(setup.claims, 0) > 0) await renew(await unknownLeases().catch(() => []));
 }
 
 /** The hub may have granted leases in a response that the blocked loop cannot read. */

@@ -2,6 +2,8 @@ import type {Worker as Thread} from "node:worker_threads";
 
 import type {Api} from "../api.js";
 import {nodeModule} from "../platform/node-modules.js";
+import {labelFor} from "../task-text.js";
+import type {ClaimedTask} from "../tasks.js";
 import {Command, Failure, Setup, sharedInteger, TICKS_PER_CHECK} from "./protocol.js";
 
 // How long an exiting process waits for an unresponsive hub.
@@ -17,21 +19,25 @@ export class Watchdog {
   constructor(private readonly api: Api, agentId: string, leaseMs: number) {
     const {urls, folderHub} = api.transport;
     const intervalMs = Math.max(50, Math.min(leaseMs / 6, 3000));
-    const shared = {ticks: sharedInteger(), isClaiming: sharedInteger()};
+    const shared = {ticks: sharedInteger(), claims: sharedInteger()};
     this.setup = {urls, folderHub, swarm: api.swarm, agentId, leaseMs, intervalMs, ...shared};
-  }
-
-  hold(token: string, label: string): void {
-    if (this.ticker === undefined) this.start();
-    this.send({kind: "hold", token, label});
   }
 
   drop(token: string): void {
     this.send({kind: "drop", token});
   }
 
-  setClaiming(isClaiming: boolean): void {
-    Atomics.store(this.setup.isClaiming, 0, Number(isClaiming));
+  /** Covers the leases of a claim: while it is in flight, and then until you drop them. */
+  async guardClaim<T extends {tasks: ReadonlyArray<ClaimedTask<unknown>>}>(claim: () => Promise<T>): Promise<T> {
+    Atomics.add(this.setup.claims, 0, 1);
+    try {
+      const claimed = await claim();
+      // The first handler may block before the others have started.
+      for (const task of claimed.tasks) this.hold(task.lease.token, labelFor(task));
+      return claimed;
+    } finally {
+      Atomics.sub(this.setup.claims, 0, 1);
+    }
   }
 
   failAtExit(failure: Failure): void {
@@ -53,6 +59,11 @@ export class Watchdog {
     this.api.transport.tokens.listeners.delete(this.authorize);
     clearInterval(this.ticker);
     void this.thread?.terminate();
+  }
+
+  private hold(token: string, label: string): void {
+    if (this.ticker === undefined) this.start();
+    this.send({kind: "hold", token, label});
   }
 
   private send(command: Command): void {
