@@ -7,7 +7,7 @@ import {segmentsOf} from "../copy/values/tree.js";
 import {MoaiFlowError} from "../errors.js";
 import type {Check} from "../generated/requests.js";
 import {ConsistentReads} from "./consistent-reads.js";
-import {describePart, KeyDraft} from "./key-draft.js";
+import {describePart, Fetched, KeyDraft} from "./key-draft.js";
 import type {Path} from "./paths.js";
 import type {DraftOptions, IncrementOptions, PartOptions, PreparedChange} from "./types.js";
 import type {Transaction, TransactionFunction} from "./types.js";
@@ -47,15 +47,25 @@ export class TransactionRun implements Transaction {
 
   read<T>(key: string, options: PartOptions = {}): Promise<Frozen<T>|undefined> {
     return this.step(key, options, async (draft, path) => {
-      await this.open(key, draft, path);
-      const value = draft.snapshot(path);
-      return value === undefined ? undefined : freeze(value, this.api.transport.exactFloats) as Frozen<T>;
+      await this.open([key], path);
+      return this.frozen<T>(draft, path);
+    });
+  }
+
+  readMany<T>(keys: readonly string[], options: PartOptions = {}): Promise<Array<Frozen<T>|undefined>> {
+    // The caller may change its array before this step has its turn.
+    const listed: string[]|undefined = Array.isArray(keys) ? [...keys] : undefined;
+    return this.enqueue(async () => {
+      if (!listed) throw new TypeError(`the keys must be an array, such as ["seats", "prices"], not ${String(keys)}`);
+      const path = pathOf(options);
+      await this.open(listed, path);
+      return listed.map(key => this.frozen<T>(this.draftOf(key), path));
     });
   }
 
   edit<T>(key: string, options: DraftOptions<T> = {}): Promise<Draft<T>> {
     return this.step(key, options, async (draft, path) => {
-      await this.open(key, draft, path);
+      await this.open([key], path);
       if (options.initial !== undefined) draft.initialize(path, options.initial);
       if (draft.valueAt(path) === undefined) {
         throw new MoaiFlowError(`cannot edit ${describePart(key, path)}, because it is absent; pass an initial value`);
@@ -66,14 +76,14 @@ export class TransactionRun implements Transaction {
 
   set(key: string, value: unknown, options: PartOptions = {}): Promise<void> {
     return this.step(key, options, async (draft, path) => {
-      await this.open(key, draft, path);
+      await this.open([key], path);
       draft.set(path, value);
     });
   }
 
   remove(key: string, options: PartOptions = {}): Promise<void> {
     return this.step(key, options, async (draft, path) => {
-      await this.open(key, draft, path);
+      await this.open([key], path);
       draft.remove(path);
     });
   }
@@ -92,11 +102,15 @@ export class TransactionRun implements Transaction {
 
   private step<T>(key: string, options: PartOptions, action: (draft: KeyDraft, path: Path) => T | Promise<T>):
       Promise<T> {
+    return this.enqueue(() => action(this.draftOf(key), pathOf(options)));
+  }
+
+  private enqueue<T>(action: () => T | Promise<T>): Promise<T> {
     if (this.hasEnded && !this.failure) return Promise.reject(endedError());
     const done = this.steps.then(() => {
       if (this.failure) throw this.failure.error;
       this.signal.throwIfAborted();
-      return action(this.draftOf(key), pathOf(options));
+      return action();
     });
     // This also handles the rejection of a step that the function has not awaited yet. `prepare` reports it.
     this.steps = done.catch((error: unknown) => this.failure ??= {error});
@@ -110,9 +124,20 @@ export class TransactionRun implements Transaction {
     return draft;
   }
 
-  private async open(key: string, draft: KeyDraft, path: Path): Promise<void> {
-    const missing = draft.missingFor(path);
-    if (missing) draft.open(await this.reads.fetch(key, missing, this.checks));
+  private async open(keys: readonly string[], path: Path): Promise<void> {
+    const missing = [...new Set(keys)].flatMap(key => {
+      const missingPath = this.draftOf(key).missingFor(path);
+      return missingPath ? [{key, path: missingPath}] : [];
+    });
+    while (missing.length > 0) {
+      const fetched = await this.reads.fetch(missing, this.checks);
+      missing.splice(0, fetched.length).forEach(({key}, index) => this.draftOf(key).open(fetched[index] as Fetched));
+    }
+  }
+
+  private frozen<T>(draft: KeyDraft, path: Path): Frozen<T>|undefined {
+    const value = draft.snapshot(path);
+    return value === undefined ? undefined : freeze(value, this.api.transport.exactFloats) as Frozen<T>;
   }
 
   private handleFor(key: string, draft: KeyDraft, path: Path): Draft<unknown> {
