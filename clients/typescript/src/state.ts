@@ -303,8 +303,9 @@ export class State extends StateReader {
   /** Applies or discards a rejected document write. Settling another agent's write requires the admin role. */
   async settle(id: number, settlement: Settlement): Promise<BatchResult> {
     const [call, fields] = split(settlement);
-    const parts = {path: {conflict: String(id)}, body: {...fields, agentId: this.agentId}};
-    return this.api.call("POST ~/conflicts/{conflict}/settle", parts, call);
+    // An older hub does not know the field.
+    const body = {...fields, withFollowers: fields.withFollowers || undefined, agentId: this.agentId};
+    return this.api.call("POST ~/conflicts/{conflict}/settle", {path: {conflict: String(id)}, body}, call);
   }
 
   /** Adds to a counter. */

@@ -60,8 +60,17 @@ export interface UpdateOptions extends ReadOptions, Pick<DocumentOptions, "lease
   attempts?: number;
 }
 
+interface FollowerOptions {
+  /**
+   * Also settles the later kept edits of the same copy that the hub refused because of this edit, all atomically. If a
+   * new conflict appears, nothing is applied: settle the error's `conflictId` next. Needs a hub after 0.7.0.
+   */
+  withFollowers?: boolean;
+}
+
 /** Chooses one side for all conflicts, chooses a side for each conflict in order, or drops the whole write. */
-export type Settlement = WriteOptions&({prefer: MergeSide}|{choices: readonly MergeSide[]}|{discard: true});
+export type Settlement = WriteOptions&
+    ((FollowerOptions&({prefer: MergeSide}|{discard: true}))|{choices: readonly MergeSide[], withFollowers?: false});
 
 export interface MergeVersions {
   /** The version that both sides started from. Leave it out if both created the value. */

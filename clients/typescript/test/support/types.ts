@@ -88,6 +88,10 @@ export async function useDocuments(member: Member, job: Job, edits: DocumentEdit
   await member.state.update("page", () => {});
   // @ts-expect-error: a settlement must decide something
   await member.state.settle(1, {});
+  await member.state.settle(1, {prefer: "written", withFollowers: true});
+  await member.state.settle(1, {discard: true, withFollowers: true});
+  // @ts-expect-error: choices cannot cover the conflicts of the followers
+  await member.state.settle(1, {choices: ["stored"], withFollowers: true});
 }
 
 export async function useTransactions(member: Member, token: string): Promise<string[]> {
@@ -104,6 +108,9 @@ export async function useTransactions(member: Member, token: string): Promise<st
     (await tx.read<Page>("page")).url;
     // @ts-expect-error: a snapshot is read-only
     (await tx.read<Page>("page"))!.url = "";
+    const [first] = await tx.readMany<string>(["page", "site"] as const, {path: "/url"});
+    // @ts-expect-error: each key may be absent
+    first.length;
     // @ts-expect-error: the path is an option
     await tx.remove("page", "/url");
     return page.value.url;
