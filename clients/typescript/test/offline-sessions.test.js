@@ -3,6 +3,7 @@
 import {range, realHub, startSwitch, test} from "./support/fixtures.js";
 import {OfflineSession, POLICY} from "./support/offline-session.js";
 
+// A swarm keeps only 100 refused edits per agent, so more sessions would lose some before they settle.
 const SEEDS_PER_TEST = 20;
 const SETTLEMENTS = [undefined, {discard: true}, {prefer: "stored"}, {prefer: "written"}];
 
