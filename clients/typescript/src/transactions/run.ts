@@ -10,10 +10,10 @@ import {ConsistentReads} from "./consistent-reads.js";
 import {describePart, Fetched, KeyDraft} from "./key-draft.js";
 import type {Path} from "./paths.js";
 import type {DraftOptions, IncrementOptions, PartOptions, PreparedChange} from "./types.js";
-import type {Transaction, TransactionFunction} from "./types.js";
+import type {HubTransaction, TransactionFunction} from "./types.js";
 
 /** One call of a transaction's function. Its steps wait for each other, so that each read confirms all earlier ones. */
-export class TransactionRun implements Transaction {
+export class TransactionRun implements HubTransaction {
   /** The error of the first step that has failed. */
   failure: {error: unknown}|undefined;
   private readonly drafts = new Map<string, KeyDraft>();
@@ -32,7 +32,7 @@ export class TransactionRun implements Transaction {
   }
 
   /** Calls the function, waits for the steps that it has not awaited, and returns what it has changed. */
-  async prepare<Result>(change: TransactionFunction<Result>): Promise<PreparedChange<Result>> {
+  async prepare<Result>(change: TransactionFunction<Result, HubTransaction>): Promise<PreparedChange<Result>> {
     let result: Result;
     try {
       result = await change(this);

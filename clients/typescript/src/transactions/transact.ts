@@ -5,7 +5,7 @@ import {checkAttempts, pauseAfter} from "../attempts.js";
 import {extendMessage, hasCode, HubError, mayHaveApplied} from "../errors.js";
 import type {WriteOptions} from "../options.js";
 import {TransactionRun} from "./run.js";
-import type {PreparedChange, PrepareOptions, TransactionFunction} from "./types.js";
+import type {HubTransaction, PreparedChange, PrepareOptions, TransactionFunction} from "./types.js";
 
 type Outcome<T> = {
   committed: T
@@ -13,7 +13,7 @@ type Outcome<T> = {
 
 /** @param commit Must send each change under a new idempotency key, because a failed check uses up its key. */
 export async function runTransaction<Result, Committed>(
-    api: Api, change: TransactionFunction<Result>, options: PrepareOptions,
+    api: Api, change: TransactionFunction<Result, HubTransaction>, options: PrepareOptions,
     commit: (prepared: PreparedChange<Result>) => Promise<Committed>): Promise<Committed> {
   if (typeof change !== "function") throw new TypeError("a transaction needs a function, such as async tx => { ... }");
   if ((options as WriteOptions).idempotencyKey !== undefined) {
@@ -34,7 +34,7 @@ export function unlessEmpty<T>(items: readonly T[]): readonly T[]|undefined {
 }
 
 async function attemptOnce<Result, Committed>(
-    api: Api, change: TransactionFunction<Result>, signal: AbortSignal|undefined,
+    api: Api, change: TransactionFunction<Result, HubTransaction>, signal: AbortSignal|undefined,
     commit: (prepared: PreparedChange<Result>) => Promise<Committed>): Promise<Outcome<Committed>> {
   const scope = api.transport.scope(signal);
   const run = new TransactionRun(api, scope.signal);

@@ -33,11 +33,6 @@ export interface Transaction {
   /** Returns a read-only snapshot, or undefined if the key or the part is absent. */
   read<T = Json>(key: string, options?: PartOptions): Promise<Frozen<T>|undefined>;
   /**
-   * Returns what `read` would return for each key, in order. `path` applies to every key. One request fetches up to 100
-   * keys, and later calls for those parts need no request. At a hub of 0.7.0, each key takes its own request.
-   */
-  readMany<T = Json>(keys: readonly string[], options?: PartOptions): Promise<Array<Frozen<T>|undefined>>;
-  /**
    * Returns a draft, whose `value` you can modify or replace until your function returns. All drafts of one key share
    * their data, so a part and its parent show each other's changes. Rejects if there is neither a value nor `initial`.
    */
@@ -52,8 +47,17 @@ export interface Transaction {
   increment(key: string, options?: IncrementOptions): Promise<void>;
 }
 
+/** The transaction that your function gets. It is a separate type, so that your own `Transaction` needs fewer methods. */
+export interface HubTransaction extends Transaction {
+  /**
+   * Returns what `read` would return for each key, in order. `path` applies to every key. One request fetches up to 100
+   * keys, and later calls for those parts need no request. At a hub of 0.7.0, each key takes its own request.
+   */
+  readMany<T = Json>(keys: readonly string[], options?: PartOptions): Promise<Array<Frozen<T>|undefined>>;
+}
+
 /** It may run several times, so it must have no effects outside the transaction. */
-export type TransactionFunction<Result = unknown> = (tx: Transaction) => Result|PromiseLike<Result>;
+export type TransactionFunction<Result = unknown, Tx = Transaction> = (tx: Tx) => Result|PromiseLike<Result>;
 
 export interface PrepareOptions extends ReadOptions {
   /** The most calls of your function. The default is 100, which allows for about 25 s of pauses. */

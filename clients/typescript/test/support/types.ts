@@ -1,7 +1,7 @@
 // Compiled against the installed package, but never run. tsc fails if a line that expects an error has none.
 
 import {DocumentEdit, EditHandle, Hub, HubError, Job, Member, StateVersion, Swarm, TaskState} from "moaiflow";
-import {PreparedChange, Transaction} from "moaiflow";
+import {HubTransaction, PreparedChange} from "moaiflow";
 
 interface Page {
   url: string;
@@ -95,7 +95,7 @@ export async function useDocuments(member: Member, job: Job, edits: DocumentEdit
 }
 
 export async function useTransactions(member: Member, token: string): Promise<string[]> {
-  const visit = async (tx: Transaction) => {
+  const visit = async (tx: HubTransaction) => {
     const page = await tx.edit<Page>("page");
     const visits = await tx.edit("site", {path: "/visits", initial: 0});
     visits.value += page.value.url.length;
