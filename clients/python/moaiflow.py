@@ -4763,6 +4763,11 @@ class _Endpoint:
         return True
 
 
+def _is_idle_too_long(since: tuple[float, float]) -> bool:
+    """Whether a connection must not be reused. `since` is a result of `_clocks`."""
+    return time.monotonic() - since[0] >= _MAX_IDLE or time.time() - since[1] >= _MAX_IDLE
+
+
 def _parse_endpoints(urls: str) -> list[_Endpoint]:
     return [_Endpoint(url) for url in re.split(r",\s*(?=https?://)", urls)]
 
@@ -5566,7 +5571,7 @@ class _Response:
                     # Servers send complete JSON, so the rest was lost in transit.
                     raise http.client.HTTPException(f"the response is truncated: {error}") from error
         if not body and head.status < 300 and not (head.header("Content-Length") or head.header("Transfer-Encoding")):
-            # If a connection closes within the headers, http.client treats them as complete.
+            # A proxy can pass on headers that were cut short as if they were complete.
             raise http.client.HTTPException("the response's headers are truncated")
         summary = _excerpt(body.decode(errors="replace")) if head.is_decodable else f"compressed with {head.encoding}"
         return _Response(head, f"{head.content_type or 'a body'} {summary}")
@@ -5682,7 +5687,267 @@ def _parse_http_date(date: str) -> float:
     return email.utils.parsedate_to_datetime(date).replace(tzinfo=datetime.timezone.utc).timestamp()
 
 
-# _sync/transport.py: Sends single HTTP requests with http.client. Each thread of each process has its own connection.
+# _http_messages.py: Encodes HTTP/1.1 requests and parses responses (RFC 9112), without any I/O.
+
+_MAX_LINE_BYTES = 65_536
+_MAX_FIELDS = 128
+_MAX_INTERIM_RESPONSES = 100
+_STATUS_LINE = re.compile(r"\s*(HTTP/\S+)\s+([1-9][0-9][0-9])(?:\s|$)")
+_CHUNK_SIZE = re.compile(r"([0-9a-fA-F]{1,16})[ \t]*(?:;|$)")
+_LENGTH = re.compile(r"([0-9]{1,18})(?:, *\1)*")
+
+
+def _encode_request(endpoint: _Endpoint, method: str, path: str, headers: dict[str, str], body: bytes | None) -> bytes:
+    lines = [f"{method} {endpoint.prefix}{path} HTTP/1.1", f"Host: {endpoint.authority}", "Accept-Encoding: identity"]
+    lines += [f"{name}: {value}" for name, value in headers.items()]
+    if body is not None or method in ("POST", "PUT", "PATCH"):
+        lines.append(f"Content-Length: {len(body or b'')}")
+    if " " in path or not all(map(str.isprintable, lines)):
+        raise ValueError(f"the path or a header of {method} {path!r} contains an invalid character")
+    return "\r\n".join(lines).encode() + b"\r\n\r\n" + (body or b"")
+
+
+def _encode_probe(endpoint: _Endpoint) -> bytes:
+    return _encode_request(endpoint, "GET", "/readyz", _IDENTITY_HEADERS, None)
+
+
+class _ResponseParser:
+    """Parses one response as its bytes arrive. It raises the same errors as `http.client`."""
+
+    def __init__(self) -> None:
+        self.head: _Head | None = None
+        # The part of the body that the caller has not removed yet.
+        self.body = bytearray()
+        self.is_complete = False
+        self._keeps_alive = False
+        self._ends_at_close = False
+        self._has_status = False
+        # The bytes that a body with a Content-Length still lacks.
+        self._missing_bytes: int | None = None
+        self._unparsed = bytearray()
+        # The generator pauses whenever it needs more bytes.
+        self._steps = self._parse()
+
+    @property
+    def allows_reuse(self) -> bool:
+        """Whether the connection can carry another request, which must not receive any bytes of this response."""
+        return self.is_complete and self._keeps_alive and not self._unparsed
+
+    def feed(self, data: bytes) -> None:
+        self._unparsed += data
+        next(self._steps, None)
+
+    def feed_end(self) -> None:
+        """Handles the orderly end of the connection."""
+        if not self._has_status:
+            if not self._unparsed:
+                raise http.client.RemoteDisconnected("Remote end closed connection without response")
+            _parse_status(self._unparsed.decode("latin-1"))
+        if not (self.is_complete or self._ends_at_close):
+            raise http.client.IncompleteRead(bytes(self.body), self._missing_bytes)
+        self.is_complete = True
+
+    def take_body(self) -> bytes:
+        """Removes and returns the part of the body that has arrived."""
+        part = bytes(self.body)
+        self.body.clear()
+        return part
+
+    def _parse(self) -> Generator[None, None, None]:
+        for _ in range(_MAX_INTERIM_RESPONSES):
+            self._has_status = False
+            version, status = _parse_status((yield from self._line()))
+            self._has_status = True
+            fields = yield from self._fields()
+            if status >= 200:
+                break
+        else:
+            raise http.client.HTTPException("the server sends only interim responses")
+        self.head = _Head(status, lambda name: fields.get(name.lower()))
+        if status not in (204, 304):
+            yield from self._content(fields)
+        self._keeps_alive = version != "HTTP/1.0" and "close" not in fields.get("connection", "").lower()
+        self.is_complete = True
+
+    def _content(self, fields: dict[str, str]) -> Generator[None, None, None]:
+        if fields.get("transfer-encoding", "").lower().endswith("chunked"):
+            yield from self._chunks()
+        elif "content-length" not in fields:
+            self._ends_at_close = True
+            yield from self._copy(math.inf)
+        elif length := _LENGTH.fullmatch(fields["content-length"]):
+            self._missing_bytes = int(length[1])
+            yield from self._copy(self._missing_bytes)
+        else:
+            raise http.client.HTTPException("the response has an invalid Content-Length")
+
+    def _chunks(self) -> Generator[None, None, None]:
+        while match := _CHUNK_SIZE.match((yield from self._line())):
+            size = int(match[1], 16)
+            if size == 0:
+                yield from self._fields()
+                return
+            yield from self._copy(size)
+            if (yield from self._line()):
+                break
+        raise http.client.IncompleteRead(bytes(self.body))
+
+    def _fields(self) -> Generator[None, None, dict[str, str]]:
+        fields: dict[str, str] = {}
+        for _ in range(_MAX_FIELDS):
+            if not (line := (yield from self._line())):
+                return fields
+            name, _colon, value = line.partition(":")
+            name = name.lower()
+            fields[name] = f"{fields[name]}, {value.strip()}" if name in fields else value.strip()
+        raise http.client.HTTPException("the response has too many headers")
+
+    def _line(self) -> Generator[None, None, str]:
+        while (end := self._unparsed.find(b"\n", 0, _MAX_LINE_BYTES)) < 0:
+            if len(self._unparsed) >= _MAX_LINE_BYTES:
+                raise http.client.LineTooLong("a line of the response")
+            yield
+        line = self._unparsed[:end].decode("latin-1")
+        del self._unparsed[:end + 1]
+        return line.removesuffix("\r")
+
+    def _copy(self, remaining: float) -> Generator[None, None, None]:
+        while True:
+            count = int(min(remaining, len(self._unparsed)))
+            self.body += self._unparsed[:count]
+            del self._unparsed[:count]
+            remaining -= count
+            if self._missing_bytes is not None:
+                self._missing_bytes -= count
+            if remaining == 0:
+                return
+            yield
+
+
+def _parse_status(line: str) -> tuple[str, int]:
+    """Returns the version and the status code."""
+    if not (start := _STATUS_LINE.match(line)):
+        raise http.client.BadStatusLine(line)
+    if not start[1].startswith("HTTP/1."):
+        raise http.client.UnknownProtocol(start[1])
+    return start[1], int(start[2])
+
+
+# _socket_connection.py: Opens, uses and probes the sync client's connections.
+
+_Transferred = TypeVar("_Transferred", int, bytes)
+
+# The most bytes that one read takes, and so about the most that a stream holds for its caller.
+_READ_BYTES = 65_536
+
+
+class _SocketConnection:
+    """Carries one request at a time. Each `timeout` limits the hub's silence.
+
+    A timeout cannot tell a frozen hub from a long wait or a slow request. So with `can_fail_over`, reads and writes are
+    cut into short waits with a probe between them, and a failed probe ends the request.
+    """
+
+    def __init__(self, endpoint: _Endpoint, timeout: float, *, can_fail_over: bool) -> None:
+        self.endpoint = endpoint
+        self.sock = _open_socket(endpoint, timeout)
+        self._can_fail_over = can_fail_over
+        self._parse_error: http.client.HTTPException | None = None
+
+    def send(self, request: bytes, timeout: float) -> None:
+        if not self._can_fail_over:
+            self._set_timeout(timeout)
+            self.sock.sendall(request)
+            return
+        rest = memoryview(request)
+        while rest:
+            rest = rest[self._transfer_with_probes(self.sock.send, rest, timeout):]
+
+    def receive(self, response: _ResponseParser, timeout: float) -> None:
+        """Waits for more bytes or for the end of the connection.
+
+        Invalid bytes make the next call raise, so that a stream's caller first gets the valid bytes before them.
+        """
+        if self._parse_error is not None:
+            raise self._parse_error
+        if self._can_fail_over:
+            data = self._transfer_with_probes(self.sock.recv, _READ_BYTES, timeout)
+        else:
+            self._set_timeout(timeout)
+            data = self.sock.recv(_READ_BYTES)
+        if not data:
+            response.feed_end()
+            return
+        try:
+            response.feed(data)
+        except http.client.HTTPException as error:
+            self._parse_error = error
+
+    def receive_head(self, response: _ResponseParser, timeout: float) -> _Head:
+        while response.head is None:
+            self.receive(response, timeout)
+        return response.head
+
+    def receive_all(self, response: _ResponseParser, timeout: float) -> tuple[_Head, bytes]:
+        head = self.receive_head(response, timeout)
+        while not response.is_complete:
+            self.receive(response, timeout)
+        return head, response.take_body()
+
+    def close(self) -> None:
+        self.sock.close()
+
+    def _set_timeout(self, seconds: float) -> None:
+        # Setting it is a system call, and getting it is not.
+        if self.sock.gettimeout() != seconds:
+            self.sock.settimeout(seconds)
+
+    def _transfer_with_probes(
+        self, transfer: Callable[[Any], _Transferred], argument: object, timeout: float
+    ) -> _Transferred:
+        deadline = time.monotonic() + timeout
+        remaining = timeout
+        while True:
+            self._set_timeout(max(0.001, min(_PROBE_AFTER, remaining)))
+            try:
+                return transfer(argument)
+            except TimeoutError as error:
+                if _is_from_signal_handler(error) or time.monotonic() >= deadline:
+                    raise
+            if not _probe(self.endpoint):
+                raise ConnectionAbortedError("the hub stopped responding, or is not ready")
+            remaining = deadline - time.monotonic()
+
+
+def _open_socket(endpoint: _Endpoint, timeout: float) -> socket.socket:
+    """Connects with http.client, so that the program's TLS settings for the standard library (PEP 476) apply."""
+    kind = http.client.HTTPSConnection if endpoint.scheme == "https" else http.client.HTTPConnection
+    opener = kind(endpoint.host, endpoint.port, timeout=timeout)
+    try:
+        opener.connect()
+    except BaseException:
+        opener.close()
+        raise
+    sock: socket.socket = opener.sock
+    return sock
+
+
+def _probe(endpoint: _Endpoint) -> bool:
+    """Whether a hub reports in time that it is ready."""
+    if endpoint.was_just_ready:
+        return True
+    try:
+        with contextlib.closing(_SocketConnection(endpoint, _PROBE_TIMEOUT, can_fail_over=False)) as connection:
+            connection.send(_encode_probe(endpoint), _PROBE_TIMEOUT)
+            return endpoint.record_probe(connection.receive_head(_ResponseParser(), _PROBE_TIMEOUT).status)
+    except _TRANSPORT_ERRORS as error:
+        if _is_from_signal_handler(error):
+            raise
+        return False
+
+
+# _sync/transport.py: Sends single HTTP requests with blocking sockets. Each thread of each process has its own
+# connection.
 
 class _Transport:
     """The connections of one client. With `can_fail_over`, a silent hub is probed, so that a frozen one is noticed."""
@@ -5704,31 +5969,32 @@ class _Transport:
         timeout: float, connect_timeout: float, waits: _Waits | None, reuse: bool,
     ) -> tuple[_Head, bytes]:
         """Sends a request and reads the response. `timeout` limits the hub's silence, and `waits` can interrupt it."""
+        request = _encode_request(endpoint, method, path, headers, data)
         if not reuse:
             self.close()
-        connection = self._take_idle(endpoint, timeout) or self._connect(endpoint, timeout, connect_timeout)
+        connection = self._take_idle(endpoint) or self._connect(endpoint, connect_timeout)
         is_reusable = False
         try:
             try:
-                connection.request(method, endpoint.prefix + path, data, headers)
+                connection.send(request, timeout)
                 is_sent = True
             except (BrokenPipeError, ConnectionResetError):
                 # A server that rejects a large body may close before it has all of it. Its response says why.
                 if data is None:
                     raise
                 is_sent = False
+            response = _ResponseParser()
             with waits.on_end(functools.partial(_half_close, connection.sock)) if waits else contextlib.nullcontext():
-                response = connection.getresponse()
-                body = response.read()
-            is_reusable = is_sent and not response.will_close and not (waits and waits.is_ended)
-            return _Head(response.status, response.getheader), body
+                result = connection.receive_all(response, timeout)
+            is_reusable = is_sent and response.allows_reuse and not (waits and waits.is_ended)
+            return result
         finally:
             # Any exception can leave part of a response unread, which the next request would take for its own.
             if is_reusable:
                 # A signal handler may have made a request in the meantime, and left its connection here.
                 self.close()
                 self._local.process, self._local.idle_since = os.getpid(), _clocks()
-                self._local.endpoint, self._local.connection = endpoint, connection
+                self._local.connection = connection
             else:
                 connection.close()
 
@@ -5737,15 +6003,15 @@ class _Transport:
         connect_timeout: float, waits: _Waits,
     ) -> _Download:
         """Sends a request on a new connection, and returns when the response's headers have arrived."""
-        connection = self._connect(endpoint, timeout, connect_timeout)
-        # The connection drops its reference to the socket if the response is its last.
-        sock = connection.sock
+        request = _encode_request(endpoint, method, path, headers, None)
+        connection = self._connect(endpoint, connect_timeout)
         with contextlib.ExitStack() as resources:
             resources.callback(connection.close)
-            resources.enter_context(waits.on_end(functools.partial(_shut_down, sock, socket.SHUT_RDWR)))
-            connection.request(method, endpoint.prefix + path, headers=headers)
-            response = resources.enter_context(connection.getresponse())
-            return _Download(response, sock, resources.pop_all())
+            resources.enter_context(waits.on_end(functools.partial(_shut_down, connection.sock, socket.SHUT_RDWR)))
+            connection.send(request, timeout)
+            response = _ResponseParser()
+            head = connection.receive_head(response, timeout)
+            return _Download(head, response, connection, resources.pop_all())
 
     def discard_idle(self) -> None:
         """Makes this thread's next request use a new connection."""
@@ -5758,30 +6024,21 @@ class _Transport:
         if connection is not None:
             connection.close()
 
-    def _connect(self, endpoint: _Endpoint, timeout: float, connect_timeout: float) -> http.client.HTTPConnection:
-        connection = _new_connection(endpoint, connect_timeout)
-        connection.response_class = _FinalResponse
+    def _connect(self, endpoint: _Endpoint, timeout: float) -> _SocketConnection:
         try:
-            connection.connect()
-            connection.sock.settimeout(timeout)
-            if self._can_fail_over:
-                _Watchdog(connection.sock, functools.partial(_probe, endpoint)).attach(connection)
+            return _SocketConnection(endpoint, timeout, can_fail_over=self._can_fail_over)
         except OSError as error:
-            connection.close()
             raise _AttemptFailed.to_connect(error) from error
-        return connection
 
-    def _take_idle(self, endpoint: _Endpoint, timeout: float) -> http.client.HTTPConnection | None:
+    def _take_idle(self, endpoint: _Endpoint) -> _SocketConnection | None:
         """Returns this thread's connection if it can be reused."""
-        connection: http.client.HTTPConnection | None = getattr(self._local, "connection", None)
+        connection: _SocketConnection | None = getattr(self._local, "connection", None)
         self._local.connection = None
         if connection is None:
             return None
         # A connection that was inherited by a fork belongs to the parent. Closing it here does not affect the parent.
-        is_own = self._local.process == os.getpid() and self._local.endpoint is endpoint
-        idle = max(now - then for now, then in zip(_clocks(), self._local.idle_since, strict=True))
-        if is_own and connection.sock is not None and idle < _MAX_IDLE and _is_quiet(connection.sock):
-            connection.sock.settimeout(timeout)
+        is_own = self._local.process == os.getpid() and connection.endpoint is endpoint
+        if is_own and not _is_idle_too_long(self._local.idle_since) and _is_quiet(connection.sock):
             return connection
         connection.close()
         return None
@@ -5790,117 +6047,22 @@ class _Transport:
 class _Download:
     """A response whose body is read as it arrives."""
 
-    def __init__(self, response: http.client.HTTPResponse, sock: socket.socket, resources: contextlib.ExitStack):
-        self.head = _Head(response.status, response.getheader)
+    def __init__(
+        self, head: _Head, response: _ResponseParser, connection: _SocketConnection, resources: contextlib.ExitStack
+    ) -> None:
+        self.head = head
         self._response = response
-        self._sock = sock
+        self._connection = connection
         self._resources = resources
 
     def read(self, timeout: float) -> bytes:
         """Returns the next chunk, or no bytes at the end."""
-        if not self._response.isclosed() and self._sock.gettimeout() != timeout:
-            self._sock.settimeout(timeout)
-        chunk = self._response.read1(65_536)
-        if not chunk and self._response.length:
-            raise http.client.IncompleteRead(b"", self._response.length)
-        return chunk
+        while not (self._response.body or self._response.is_complete):
+            self._connection.receive(self._response, timeout)
+        return self._response.take_body()
 
     def close(self) -> None:
         self._resources.close()
-
-
-class _FinalResponse(http.client.HTTPResponse):
-    """Skips interim responses, such as a proxy's 103 Early Hints (RFC 9110, section 15.2). The base skips only 100."""
-
-    def _read_status(self) -> tuple[str, int, str]:
-        while True:
-            version, status, reason = super()._read_status()  # type: ignore[misc]
-            if not 101 < status < 200:
-                return version, status, reason
-            http.client.parse_headers(self.fp)
-
-
-class _Watchdog:
-    """Ends the wait for a hub that is frozen or not ready, so that the client can fail over.
-
-    A timeout cannot tell such a hub from a long wait or a slow request. So reads and writes are cut into short waits,
-    with a probe between them. The socket's own timeout still limits the total silence.
-    """
-
-    def __init__(self, sock: socket.socket, is_ready: Callable[[], bool]) -> None:
-        self._sock = sock
-        self._is_ready = is_ready
-
-    def attach(self, connection: http.client.HTTPConnection) -> None:
-        def respond(sock: socket.socket, *arguments: Any, **options: Any) -> _FinalResponse:
-            response = _FinalResponse(sock, *arguments, **options)
-            response.fp = io.BufferedReader(_WatchedReader(response.fp, self))
-            return response
-
-        connection.response_class = respond  # type: ignore[assignment]
-        connection.send = self.send  # type: ignore[assignment,method-assign]
-
-    def send(self, data: bytes) -> None:
-        rest = memoryview(data)
-        while rest:
-            rest = rest[self._watch(functools.partial(self._sock.send, rest)):]
-
-    def receive(self, buffer: Any) -> int:
-        return self._watch(functools.partial(self._sock.recv_into, buffer))
-
-    def _watch(self, transfer: Callable[[], int]) -> int:
-        timeout = self._sock.gettimeout()
-        deadline = time.monotonic() + (math.inf if timeout is None else timeout)
-        try:
-            while True:
-                self._sock.settimeout(max(0.001, min(_PROBE_AFTER, deadline - time.monotonic())))
-                try:
-                    return transfer()
-                except TimeoutError as error:
-                    if _is_from_signal_handler(error) or time.monotonic() >= deadline:
-                        raise
-                if not self._is_ready():
-                    raise ConnectionAbortedError("the hub stopped responding, or is not ready")
-        finally:
-            with contextlib.suppress(OSError):
-                self._sock.settimeout(timeout)
-
-
-class _WatchedReader(io.RawIOBase):
-    """Reads a response through a watchdog. It owns the response's original file, which keeps the socket open."""
-
-    def __init__(self, file: IO[bytes], watchdog: _Watchdog) -> None:
-        self._file = file
-        self._watchdog = watchdog
-
-    def readable(self) -> bool:
-        return True
-
-    def readinto(self, buffer: Any) -> int:
-        return self._watchdog.receive(buffer)
-
-    def close(self) -> None:
-        self._file.close()
-        super().close()
-
-
-def _new_connection(endpoint: _Endpoint, timeout: float) -> http.client.HTTPConnection:
-    kind = http.client.HTTPSConnection if endpoint.scheme == "https" else http.client.HTTPConnection
-    return kind(endpoint.host, endpoint.port, timeout=timeout)
-
-
-def _probe(endpoint: _Endpoint) -> bool:
-    """Whether a hub reports in time that it is ready."""
-    if endpoint.was_just_ready:
-        return True
-    with contextlib.closing(_new_connection(endpoint, _PROBE_TIMEOUT)) as connection:
-        try:
-            connection.request("GET", endpoint.prefix + "/readyz", headers=_IDENTITY_HEADERS)
-            return endpoint.record_probe(connection.getresponse().status)
-        except _TRANSPORT_ERRORS as error:
-            if _is_from_signal_handler(error):
-                raise
-            return False
 
 
 def _half_close(sock: socket.socket) -> None:

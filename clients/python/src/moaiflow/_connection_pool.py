@@ -10,10 +10,9 @@ import sys
 from collections.abc import AsyncGenerator
 from typing import Any, cast
 
-from ._endpoint import _MAX_IDLE, _PROBE_TIMEOUT, _Endpoint
-from ._http_messages import _encode_request, _ResponseParser
+from ._endpoint import _PROBE_TIMEOUT, _Endpoint, _is_idle_too_long
+from ._http_messages import _encode_probe, _ResponseParser
 from ._models import _clocks
-from ._release import _IDENTITY_HEADERS
 from ._retry import _TRANSPORT_ERRORS
 
 # The limit for concurrent requests that do not wait, so that a large `gather` does not run out of file descriptors.
@@ -98,7 +97,7 @@ class _Connection(asyncio.Protocol):
         self._pool.idle.get(self.endpoint, {}).pop(self, None)
         error = self._error or error
         try:
-            if error is None and self._response is not None:
+            if error is None and self._response is not None and self._response.head is not None:
                 self._response.feed_end()
         except _TRANSPORT_ERRORS as truncation:
             error = truncation
@@ -116,7 +115,7 @@ class _Pool:
         self.unresponsive_at: dict[_Endpoint, float] = {}
         self.connections: set[_Connection] = set()
         # When each connection became idle. The most recent is last.
-        self.idle: dict[_Endpoint, dict[_Connection, tuple[float, ...]]] = {}
+        self.idle: dict[_Endpoint, dict[_Connection, tuple[float, float]]] = {}
         self._probes: dict[_Endpoint, asyncio.Task[bool]] = {}
         self._is_closed = False
 
@@ -136,8 +135,7 @@ class _Pool:
     def take_idle(self, endpoint: _Endpoint) -> _Connection | None:
         while idle := self.idle.get(endpoint):
             connection, since = idle.popitem()
-            age = max(now - then for now, then in zip(_clocks(), since, strict=True))
-            if age < _MAX_IDLE and not connection.transport.is_closing():
+            if not _is_idle_too_long(since) and not connection.transport.is_closing():
                 return connection
             connection.release(may_reuse=False)
         return None
@@ -180,7 +178,7 @@ class _Pool:
             return False
         timer = self.loop.call_later(_PROBE_TIMEOUT, connection.abort, TimeoutError("timed out"))
         try:
-            response = connection.send(_encode_request(endpoint, "GET", "/readyz", _IDENTITY_HEADERS, None))
+            response = connection.send(_encode_probe(endpoint))
             while response.head is None:
                 await connection.receive()
             return endpoint.record_probe(response.head.status)

@@ -65,6 +65,11 @@ class _Endpoint:
         return True
 
 
+def _is_idle_too_long(since: tuple[float, float]) -> bool:
+    """Whether a connection must not be reused. `since` is a result of `_clocks`."""
+    return time.monotonic() - since[0] >= _MAX_IDLE or time.time() - since[1] >= _MAX_IDLE
+
+
 def _parse_endpoints(urls: str) -> list[_Endpoint]:
     return [_Endpoint(url) for url in re.split(r",\s*(?=https?://)", urls)]
 

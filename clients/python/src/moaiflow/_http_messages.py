@@ -8,12 +8,13 @@ import re
 from collections.abc import Generator
 
 from ._endpoint import _Endpoint
+from ._release import _IDENTITY_HEADERS
 from ._responses import _Head
 
 _MAX_LINE_BYTES = 65_536
 _MAX_FIELDS = 128
 _MAX_INTERIM_RESPONSES = 100
-_STATUS_LINE = re.compile(r"HTTP/1\.([01]) +([1-9][0-9][0-9])(?: |$)")
+_STATUS_LINE = re.compile(r"\s*(HTTP/\S+)\s+([1-9][0-9][0-9])(?:\s|$)")
 _CHUNK_SIZE = re.compile(r"([0-9a-fA-F]{1,16})[ \t]*(?:;|$)")
 _LENGTH = re.compile(r"([0-9]{1,18})(?:, *\1)*")
 
@@ -28,6 +29,10 @@ def _encode_request(endpoint: _Endpoint, method: str, path: str, headers: dict[s
     return "\r\n".join(lines).encode() + b"\r\n\r\n" + (body or b"")
 
 
+def _encode_probe(endpoint: _Endpoint) -> bytes:
+    return _encode_request(endpoint, "GET", "/readyz", _IDENTITY_HEADERS, None)
+
+
 class _ResponseParser:
     """Parses one response as its bytes arrive. It raises the same errors as `http.client`."""
 
@@ -38,6 +43,9 @@ class _ResponseParser:
         self.is_complete = False
         self._keeps_alive = False
         self._ends_at_close = False
+        self._has_status = False
+        # The bytes that a body with a Content-Length still lacks.
+        self._missing_bytes: int | None = None
         self._unparsed = bytearray()
         # The generator pauses whenever it needs more bytes.
         self._steps = self._parse()
@@ -53,18 +61,25 @@ class _ResponseParser:
 
     def feed_end(self) -> None:
         """Handles the orderly end of the connection."""
-        if self.head is None:
-            raise ConnectionResetError("the connection closed before the response arrived")
+        if not self._has_status:
+            if not self._unparsed:
+                raise http.client.RemoteDisconnected("Remote end closed connection without response")
+            _parse_status(self._unparsed.decode("latin-1"))
         if not (self.is_complete or self._ends_at_close):
-            raise http.client.IncompleteRead(b"")
+            raise http.client.IncompleteRead(bytes(self.body), self._missing_bytes)
         self.is_complete = True
+
+    def take_body(self) -> bytes:
+        """Removes and returns the part of the body that has arrived."""
+        part = bytes(self.body)
+        self.body.clear()
+        return part
 
     def _parse(self) -> Generator[None, None, None]:
         for _ in range(_MAX_INTERIM_RESPONSES):
-            line = yield from self._line()
-            if not (start := _STATUS_LINE.match(line)):
-                raise http.client.BadStatusLine(line)
-            status = int(start[2])
+            self._has_status = False
+            version, status = _parse_status((yield from self._line()))
+            self._has_status = True
             fields = yield from self._fields()
             if status >= 200:
                 break
@@ -73,7 +88,7 @@ class _ResponseParser:
         self.head = _Head(status, lambda name: fields.get(name.lower()))
         if status not in (204, 304):
             yield from self._content(fields)
-        self._keeps_alive = start[1] == "1" and "close" not in fields.get("connection", "").lower()
+        self._keeps_alive = version != "HTTP/1.0" and "close" not in fields.get("connection", "").lower()
         self.is_complete = True
 
     def _content(self, fields: dict[str, str]) -> Generator[None, None, None]:
@@ -83,7 +98,8 @@ class _ResponseParser:
             self._ends_at_close = True
             yield from self._copy(math.inf)
         elif length := _LENGTH.fullmatch(fields["content-length"]):
-            yield from self._copy(int(length[1]))
+            self._missing_bytes = int(length[1])
+            yield from self._copy(self._missing_bytes)
         else:
             raise http.client.HTTPException("the response has an invalid Content-Length")
 
@@ -96,7 +112,7 @@ class _ResponseParser:
             yield from self._copy(size)
             if (yield from self._line()):
                 break
-        raise http.client.IncompleteRead(b"")
+        raise http.client.IncompleteRead(bytes(self.body))
 
     def _fields(self) -> Generator[None, None, dict[str, str]]:
         fields: dict[str, str] = {}
@@ -123,6 +139,17 @@ class _ResponseParser:
             self.body += self._unparsed[:count]
             del self._unparsed[:count]
             remaining -= count
+            if self._missing_bytes is not None:
+                self._missing_bytes -= count
             if remaining == 0:
                 return
             yield
+
+
+def _parse_status(line: str) -> tuple[str, int]:
+    """Returns the version and the status code."""
+    if not (start := _STATUS_LINE.match(line)):
+        raise http.client.BadStatusLine(line)
+    if not start[1].startswith("HTTP/1."):
+        raise http.client.UnknownProtocol(start[1])
+    return start[1], int(start[2])

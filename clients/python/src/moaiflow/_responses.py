@@ -82,7 +82,7 @@ class _Response:
                     # Servers send complete JSON, so the rest was lost in transit.
                     raise http.client.HTTPException(f"the response is truncated: {error}") from error
         if not body and head.status < 300 and not (head.header("Content-Length") or head.header("Transfer-Encoding")):
-            # If a connection closes within the headers, http.client treats them as complete.
+            # A proxy can pass on headers that were cut short as if they were complete.
             raise http.client.HTTPException("the response's headers are truncated")
         summary = _excerpt(body.decode(errors="replace")) if head.is_decodable else f"compressed with {head.encoding}"
         return _Response(head, f"{head.content_type or 'a body'} {summary}")

@@ -141,9 +141,7 @@ class _Exchange:
         """Returns the next chunk, or no bytes at the end."""
         while not (self._response.body or self._response.is_complete):
             await self._receive(timeout)
-        chunk = bytes(self._response.body)
-        self._response.body.clear()
-        return chunk
+        return self._response.take_body()
 
     def close(self) -> None:
         """Returns the connection to the pool if the response is complete, and closes it otherwise."""
