@@ -4,13 +4,15 @@ import asyncio
 import contextlib
 import http.client
 import io
+import itertools
 import random
 import types
 import unittest
 
-from support import until
+from support import soon, until
 
 # isort: split
+from impostor import answer
 from moaiflow._async.transport import _AsyncTransport
 from moaiflow._endpoint import _Endpoint
 from moaiflow._http_messages import _encode_request, _ResponseParser
@@ -79,11 +81,13 @@ class MessageTests(unittest.TestCase):
 
 
 class ConnectionTests(unittest.IsolatedAsyncioTestCase):
-    async def serve(self, response):
+    async def serve(self, *responses):
+        """A connection gets the responses in turn, and then the last one again."""
         async def respond(reader, writer):
             self.accepted += 1
             with contextlib.closing(writer), contextlib.suppress(EOFError, OSError, asyncio.CancelledError):
-                while await reader.readuntil(b"\r\n\r\n"):
+                for response in itertools.chain(responses, itertools.repeat(responses[-1])):
+                    await reader.readuntil(b"\r\n\r\n")
                     writer.write(response)
 
         self.accepted = 0
@@ -102,6 +106,23 @@ class ConnectionTests(unittest.IsolatedAsyncioTestCase):
                 )
                 self.assertEqual(body, b"ok")
             self.assertEqual(self.accepted, connections)
+
+    async def test_a_reused_connection_takes_the_timeout_of_its_request(self):
+        transport, endpoint = await self.serve(OK, b"")
+        options = {"connect_timeout": 30, "waits": None, "reuse": True}
+        await transport.request(endpoint, "GET", "/", None, {}, timeout=6000, **options)
+        with self.assertRaisesRegex(TimeoutError, "timed out"):
+            await soon(transport.request(endpoint, "GET", "/", None, {}, timeout=0.05, **options))
+        self.assertEqual(self.accepted, 1)
+
+    async def test_concurrent_responses_do_not_mix_in_the_shared_buffer(self):
+        bodies = [bytes([number]) * 300_000 for number in range(8)]
+        endpoints = [(await self.serve(answer(200, body)))[1] for body in bodies]
+        transport, _ = await self.serve(OK)
+        responses = await asyncio.gather(*(
+            transport.request(endpoint, "GET", "/", None, {}, timeout=30, connect_timeout=30, waits=None, reuse=True)
+            for endpoint in endpoints))
+        self.assertEqual([body for _, body in responses], bodies)
 
     async def test_a_slow_reader_buffers_little_and_loses_nothing(self):
         size = 8 << 20

@@ -10,6 +10,7 @@ import sys
 from collections.abc import AsyncGenerator
 from typing import Any, cast
 
+from ._alarm import _Alarm
 from ._endpoint import _PROBE_TIMEOUT, _Endpoint, _is_idle_too_long
 from ._http_messages import _encode_probe, _ResponseParser
 from ._models import _clocks
@@ -20,19 +21,22 @@ from ._retry import _TRANSPORT_ERRORS
 _MAX_ACTIVE_REQUESTS = 100
 # A connection stops reading when its caller is this many bytes behind.
 _MAX_UNREAD_BYTES = 1 << 20
+# The most bytes that one read takes.
+_BUFFER_BYTES = 65_536
 # Seconds after which a host's next address is tried too (RFC 8305).
 _NEXT_ADDRESS_DELAY = 0.25
 # In these versions, asyncio fails to try several addresses at once if tasks start eagerly (python/cpython#124309).
 _RACES_NEED_LAZY_TASKS = sys.version_info < (3, 12, 8) or sys.version_info[:3] == (3, 13, 0)
 
 
-class _Connection(asyncio.Protocol):
+class _Connection(asyncio.BufferedProtocol):
     """Carries one request at a time."""
 
     transport: asyncio.Transport
 
     def __init__(self, pool: _Pool, endpoint: _Endpoint) -> None:
         self.endpoint = endpoint
+        self.alarm = _Alarm(pool.loop)
         self._pool = pool
         self._response: _ResponseParser | None = None
         self._error: Exception | None = None
@@ -76,7 +80,11 @@ class _Connection(asyncio.Protocol):
         self.transport = cast(asyncio.Transport, transport)
         self._pool.connections.add(self)
 
-    def data_received(self, data: bytes) -> None:
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._pool.buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        data = bytes(self._pool.buffer[:nbytes])
         if self._response is None or self._response.is_complete:
             self.abort(http.client.BadStatusLine(data[:200].decode("latin-1")))
             return
@@ -93,6 +101,7 @@ class _Connection(asyncio.Protocol):
         # Otherwise Python 3.10 warns of an unclosed TLS transport.
         if not self.transport.is_closing():
             self.transport.close()
+        self.alarm.close()
         self._pool.connections.discard(self)
         self._pool.idle.get(self.endpoint, {}).pop(self, None)
         error = self._error or error
@@ -111,6 +120,8 @@ class _Pool:
     def __init__(self, loop: asyncio.AbstractEventLoop, can_fail_over: bool) -> None:
         self.loop = loop
         self.can_fail_over = can_fail_over
+        # All connections read into this buffer, and copy from it at once. asyncio would allocate 256 KiB for each read.
+        self.buffer = memoryview(bytearray(_BUFFER_BYTES))
         self.slots = asyncio.Semaphore(_MAX_ACTIVE_REQUESTS)
         self.unresponsive_at: dict[_Endpoint, float] = {}
         self.connections: set[_Connection] = set()

@@ -115,7 +115,6 @@ class _Exchange:
         self._waits = waits
         self._is_stream = is_stream
         self._resources = contextlib.ExitStack()
-        self._timer: asyncio.TimerHandle | None = None
         self._timeout = self._deadline = math.inf
         self._unsent_bytes = 0
 
@@ -152,17 +151,15 @@ class _Exchange:
         self._connection = None
 
     async def _receive(self, timeout: float) -> None:
-        if self._connection is None:
+        if (connection := self._connection) is None:
             raise ConnectionAbortedError("the connection is closed")
         self._timeout = timeout
         self._deadline = self._pool.loop.time() + timeout
         self._schedule_check()
         try:
-            await self._connection.receive()
+            await connection.receive()
         finally:
-            if self._timer is not None:
-                self._timer.cancel()
-                self._timer = None
+            connection.alarm.clear()
 
     @property
     def _socket(self) -> asyncio.Transport | None:
@@ -170,8 +167,9 @@ class _Exchange:
         return None if connection is None or connection.has_ended else connection.transport
 
     def _schedule_check(self) -> None:
-        interval = _PROBE_AFTER if self._pool.can_fail_over else self._timeout / 4
-        self._timer = self._pool.loop.call_at(min(self._deadline, self._pool.loop.time() + interval), self._check)
+        if self._connection is not None and not self._connection.has_ended:
+            interval = _PROBE_AFTER if self._pool.can_fail_over else self._timeout / 4
+            self._connection.alarm.set(min(self._deadline, self._pool.loop.time() + interval), self._check)
 
     def _check(self) -> None:
         if self._socket is None:
@@ -189,7 +187,8 @@ class _Exchange:
             self._pool.probe(self._endpoint).add_done_callback(self._probe_finished)
 
     def _probe_finished(self, probe: asyncio.Task[bool]) -> None:
-        if not probe.cancelled() and not probe.result() and self._timer is not None:
+        is_waiting = self._connection is not None and self._connection.alarm.is_set
+        if is_waiting and not probe.cancelled() and not probe.result():
             self._give_up(ConnectionAbortedError("the hub stopped responding, or is not ready"))
 
     def _give_up(self, reason: OSError) -> None:
