@@ -1417,6 +1417,8 @@ def _is_pydantic_model(value: object) -> bool:
 # _encoding.py: Encodes the parts of a request: its path, query, idempotency key and body.
 
 _ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=_to_json)
+# Longer keys and names are not cached, which bounds the cache's memory.
+_MAX_CACHED_SEGMENT = 512
 
 
 def ballot(swarm: str, proposal: Mapping[str, JSON], agent: str, vote: Vote) -> bytes:
@@ -1459,10 +1461,17 @@ def _without_none(**fields: JSON) -> dict[str, JSON]:
 
 
 def _quote(segment: str) -> str:
+    if type(segment) is str and len(segment) <= _MAX_CACHED_SEGMENT:
+        return _quote_cached(segment)
     try:
         return urllib.parse.quote(segment, safe="")
     except TypeError:
         raise TypeError(f"a key, name or id must be a string, not {segment!r}") from None
+
+
+@functools.lru_cache(maxsize=256)
+def _quote_cached(segment: str) -> str:
+    return urllib.parse.quote(segment, safe="")
 
 
 def _task_path(task: _TaskRef) -> str:
@@ -1470,7 +1479,9 @@ def _task_path(task: _TaskRef) -> str:
 
 
 def _query_string(items: dict[str, Any] | None) -> str:
-    present = {name: value for name, value in (items or {}).items() if value not in (None, "")}
+    if not items:
+        return ""
+    present = {name: value for name, value in items.items() if value not in (None, "")}
     return "?" + urllib.parse.urlencode(present) if present else ""
 
 
@@ -1485,7 +1496,7 @@ def _idempotency_key(id: str | None = None) -> str:
     are parsed as quoted strings if they start with a quote.
     """
     if id is None or id == "":
-        return uuid.uuid4().hex
+        return os.urandom(16).hex()
     if not isinstance(id, str):
         raise TypeError(f"an id must be a string, not {id!r}")
     if id.isascii() and id.isprintable() and id == id.strip() and id[0] != '"' and len(id) <= 256:
