@@ -11829,6 +11829,143 @@ class _Sealer:
         return items
 
 
+# _draft_edits.py: Changes the plain JSON of a transaction's draft in place, as the hub applies edits at a path.
+
+_PLAIN_ENCODER = json.JSONEncoder(allow_nan=False)
+# The default context would round a sum to 28 digits.
+_EXACT_SUMS = decimal.Context(prec=1000)
+
+
+def _plain_copy(value: object) -> JSON:
+    """Returns the value as the hub would store it. Raises TypeError or ValueError if it is not JSON."""
+    try:
+        return json.loads(_PLAIN_ENCODER.encode(value))
+    except (TypeError, ValueError, RecursionError):
+        return json.loads(_encode_json(_stored_value(value)))
+
+
+def _assign_child(container: JSON, segment: str, value: JSON) -> None:
+    if isinstance(container, dict):
+        container[segment] = value
+    elif not isinstance(container, list):
+        raise TypeError(f"a value of the type {type(container).__name__} cannot have the part {segment!r}")
+    elif (index := _list_position(container, segment)) is not None:
+        container[index:index + 1] = [value]
+    else:
+        _check_new_item(segment, value)
+        _append_item(container, value)
+
+
+def _check_new_item(segment: str, item: JSON) -> None:
+    if not _selects_by_id(segment):
+        raise ValueError(f"the list has no item {segment!r}")
+    if not _has_selected_id(item, segment):
+        raise ValueError(f"the list has no item with {segment}, and a new one must have that id")
+
+
+def _remove_child(container: JSON, segment: str) -> None:
+    if isinstance(container, dict):
+        container.pop(segment, None)
+    elif isinstance(container, list) and (index := _list_position(container, segment)) is not None:
+        del container[index:index + 1]
+
+
+def _after_append(current: JSON, item: JSON) -> JSON:
+    """Extends a list in place."""
+    if isinstance(current, str) and isinstance(item, str):
+        return current + item
+    items = [] if current is _ABSENT else current
+    if not isinstance(items, list):
+        raise TypeError(f"cannot append {item!r:.100} to {current!r:.100}")
+    _append_item(items, item)
+    return items
+
+
+def _append_item(items: list[JSON], item: JSON) -> None:
+    id = item.get("id") if isinstance(item, dict) else None
+    if id is not None and any(isinstance(each, dict) and each.get("id") == id for each in items):
+        raise ValueError(f"the list already has an item with the id {id!r}")
+    items.append(item)
+
+
+def _after_increment(current: JSON, by: float | str) -> JSON:
+    if current is _ABSENT:
+        return by
+    if type(current) in (int, float) and not isinstance(by, str):
+        return current + by
+    if not isinstance(current, str):
+        raise TypeError(f"cannot add {by!r} to {current!r:.100}")
+    if "P" in current:
+        return _format_duration(_parse_duration(current) + _parse_duration(str(by)))
+    return format(_EXACT_SUMS.add(_parse_decimal(current), _parse_decimal(str(by))), "f")
+
+
+# _field_writes.py: Finds the top-level fields that a transaction has changed in an object, so that it need not send the
+# others.
+
+# With more changed fields, the whole object is sent, because each edit costs the hub a pass over the fields.
+_MAX_FIELD_EDITS = 16
+# The errors that depend on the form of a write, or name a place in it.
+_FORM_ERRORS = ("malformed", "invalid", "too_large", "value_too_large")
+
+
+class _ObjectWrite(dict[str, JSON]):
+    """The write of a whole object. If the whole key is checked, `edits` have the same effect."""
+
+    edits: list[dict[str, JSON]]
+
+
+@dataclass(frozen=True)
+class _FieldChanges:
+    seen: dict[str, JSON]
+    # The plain copy of the changed object. It shares the other fields with `seen`.
+    value: dict[str, JSON]
+    names: list[str]
+
+    @staticmethod
+    def between(seen: JSON, draft: JSON) -> _FieldChanges | None:
+        """Returns None unless both are objects that differ in few fields, and the draft is valid."""
+        if type(seen) is not dict or type(draft) is not dict or not set(map(type, draft)) <= {str}:
+            return None
+        try:
+            # Unlike `==`, marshal tells 1 from 1.0 and True. Its version 2 does not depend on the identity of objects.
+            written = {
+                name: item for name, item in draft.items()
+                if name not in seen or marshal.dumps(item, 2) != marshal.dumps(seen[name], 2)}
+            names = [*written, *sorted(seen.keys() - draft.keys())]
+            if len(names) > _MAX_FIELD_EDITS:
+                return None
+            written = _plain_copy(written)
+        except (TypeError, ValueError):
+            return None
+        return _FieldChanges(seen, {name: written[name] if name in written else seen[name] for name in draft}, names)
+
+    def write(self, key: str) -> _ObjectWrite | None:
+        """Returns None if nothing has changed."""
+        if all(_is_same(self.value.get(name, _ABSENT), self.seen.get(name, _ABSENT)) for name in self.names):
+            return None
+        write = _ObjectWrite(state_key=key, merge=self.value)
+        write.edits = [
+            {"op": "set", "path": _format_path((name,)), "value": self.value[name]} if name in self.value
+            else {"op": "remove", "path": _format_path((name,))}
+            for name in self.names]
+        return write
+
+
+def _as_field_edits(writes: Sequence[Mapping[str, JSON]]) -> list[Mapping[str, JSON]] | None:
+    """Returns None if no write has a shorter form."""
+    if not any(isinstance(write, _ObjectWrite) for write in writes):
+        return None
+    return [
+        {"state_key": write["state_key"], "edits": write.edits} if isinstance(write, _ObjectWrite) else write
+        for write in writes]
+
+
+def _needs_whole_values(error: HubError) -> bool:
+    """Whether rejected edits must be sent again as whole values, so that the error is about the program's value."""
+    return error.code in _FORM_ERRORS and not error._may_have_applied
+
+
 # _model_types.py: Converts between JSON and the type of a typed copy, which is a pydantic model or a dataclass.
 
 _ModelClass = type[Any]
@@ -12987,77 +13124,6 @@ def _updated_value(key: str, draft: JSON, returned: JSON) -> JSON:
         "return the new value, or use merge to write null")
 
 
-# _draft_edits.py: Changes the plain JSON of a transaction's draft in place, as the hub applies edits at a path.
-
-_PLAIN_ENCODER = json.JSONEncoder(allow_nan=False)
-# The default context would round a sum to 28 digits.
-_EXACT_SUMS = decimal.Context(prec=1000)
-
-
-def _plain_copy(value: object) -> JSON:
-    """Returns the value as the hub would store it. Raises TypeError or ValueError if it is not JSON."""
-    try:
-        return json.loads(_PLAIN_ENCODER.encode(value))
-    except (TypeError, ValueError, RecursionError):
-        return json.loads(_encode_json(_stored_value(value)))
-
-
-def _assign_child(container: JSON, segment: str, value: JSON) -> None:
-    if isinstance(container, dict):
-        container[segment] = value
-    elif not isinstance(container, list):
-        raise TypeError(f"a value of the type {type(container).__name__} cannot have the part {segment!r}")
-    elif (index := _list_position(container, segment)) is not None:
-        container[index:index + 1] = [value]
-    else:
-        _check_new_item(segment, value)
-        _append_item(container, value)
-
-
-def _check_new_item(segment: str, item: JSON) -> None:
-    if not _selects_by_id(segment):
-        raise ValueError(f"the list has no item {segment!r}")
-    if not _has_selected_id(item, segment):
-        raise ValueError(f"the list has no item with {segment}, and a new one must have that id")
-
-
-def _remove_child(container: JSON, segment: str) -> None:
-    if isinstance(container, dict):
-        container.pop(segment, None)
-    elif isinstance(container, list) and (index := _list_position(container, segment)) is not None:
-        del container[index:index + 1]
-
-
-def _after_append(current: JSON, item: JSON) -> JSON:
-    """Extends a list in place."""
-    if isinstance(current, str) and isinstance(item, str):
-        return current + item
-    items = [] if current is _ABSENT else current
-    if not isinstance(items, list):
-        raise TypeError(f"cannot append {item!r:.100} to {current!r:.100}")
-    _append_item(items, item)
-    return items
-
-
-def _append_item(items: list[JSON], item: JSON) -> None:
-    id = item.get("id") if isinstance(item, dict) else None
-    if id is not None and any(isinstance(each, dict) and each.get("id") == id for each in items):
-        raise ValueError(f"the list already has an item with the id {id!r}")
-    items.append(item)
-
-
-def _after_increment(current: JSON, by: float | str) -> JSON:
-    if current is _ABSENT:
-        return by
-    if type(current) in (int, float) and not isinstance(by, str):
-        return current + by
-    if not isinstance(current, str):
-        raise TypeError(f"cannot add {by!r} to {current!r:.100}")
-    if "P" in current:
-        return _format_duration(_parse_duration(current) + _parse_duration(str(by)))
-    return format(_EXACT_SUMS.add(_parse_decimal(current), _parse_decimal(str(by))), "f")
-
-
 # _mutable_drafts.py: The objects that `Transaction.edit` returns, and their place in a key's draft.
 
 class _MutableDraft:
@@ -13261,8 +13327,12 @@ class _KeyDraft:
                 self._discard(part, each.path)
         changed = {}
         for part in self._parts.values():
+            seen = _ABSENT if part.seen is None else marshal.loads(part.seen)
+            # A key that is open as a whole has no other parts, and no unchecked additions.
+            if not part.path and (fields := _FieldChanges.between(seen, part.holder.get(""))):
+                return fields.write(self._key)
             value = _plain_copy(part.holder[""]) if part.holder else _ABSENT
-            if not _is_same(value, _ABSENT if part.seen is None else marshal.loads(part.seen)):
+            if not _is_same(value, seen):
                 changed[part.path] = value
         content = self._whole_write(changed[()]) if () in changed else self._partial_write(changed)
         return {"state_key": self._key} | content if content else None
@@ -14034,11 +14104,20 @@ class State(StateReader, _DocumentWriter):
             HubError: With the code `check_failed`, all `attempts` were outdated, and nothing was written.
             Unreachable: The commit may or may not have been applied. Read the keys before you repeat the call.
         """
+        def send(writes: Sequence[JSON], checks: Sequence[JSON]) -> None:
+            body = _without_none(agent_id=self.agent, writes=writes, checks=checks or None, lease=lease)
+            self._swarm._call("POST", "/batch", body, key=_idempotency_key(), has="keys")
+
         def commit(change: PreparedChange[_Returned]) -> _Returned:
+            if edits := _as_field_edits(change.writes):
+                try:
+                    send(edits, change.checks)
+                    return change.result
+                except HubError as error:
+                    if not _needs_whole_values(error):
+                        raise
             if change.writes:
-                body = _without_none(
-                    agent_id=self.agent, writes=change.writes, checks=change.checks or None, lease=lease)
-                self._swarm._call("POST", "/batch", body, key=_idempotency_key(), has="keys")
+                send(change.writes, change.checks)
             return change.result
 
         return _run_transaction(self._swarm, function, commit, attempts)
@@ -14051,7 +14130,8 @@ class State(StateReader, _DocumentWriter):
         Pass the change to `propose` or `ask_person`. It applies only while the parts that it opened are unchanged.
         """
         def keep(change: PreparedChange[_Returned]) -> PreparedChange[_Returned]:
-            return change
+            # The program gets plain dicts.
+            return PreparedChange([cast(Write, dict(write)) for write in change.writes], change.checks, change.result)
 
         return _run_transaction(self._swarm, function, keep, attempts)
 

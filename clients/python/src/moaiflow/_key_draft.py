@@ -6,6 +6,7 @@ import marshal
 from dataclasses import dataclass
 
 from ._draft_edits import _after_append, _after_increment, _assign_child, _check_new_item, _plain_copy, _remove_child
+from ._field_writes import _FieldChanges
 from ._frozen import _ABSENT
 from ._model_types import _ModelType
 from ._models import JSON
@@ -180,8 +181,12 @@ class _KeyDraft:
                 self._discard(part, each.path)
         changed = {}
         for part in self._parts.values():
+            seen = _ABSENT if part.seen is None else marshal.loads(part.seen)
+            # A key that is open as a whole has no other parts, and no unchecked additions.
+            if not part.path and (fields := _FieldChanges.between(seen, part.holder.get(""))):
+                return fields.write(self._key)
             value = _plain_copy(part.holder[""]) if part.holder else _ABSENT
-            if not _is_same(value, _ABSENT if part.seen is None else marshal.loads(part.seen)):
+            if not _is_same(value, seen):
                 changed[part.path] = value
         content = self._whole_write(changed[()]) if () in changed else self._partial_write(changed)
         return {"state_key": self._key} | content if content else None

@@ -13,6 +13,7 @@ from .._changes import PreparedChange, _Check
 from .._drafts import _Sealer, _Value
 from .._encoding import _encode_json, _idempotency_key, _quote, _without_none
 from .._errors import HubError
+from .._field_writes import _as_field_edits, _needs_whole_values
 from .._frozen import _ABSENT
 from .._model_edits import _initial_document
 from .._model_types import _ModelClass
@@ -376,11 +377,20 @@ class State(StateReader, _DocumentWriter):
             HubError: With the code `check_failed`, all `attempts` were outdated, and nothing was written.
             Unreachable: The commit may or may not have been applied. Read the keys before you repeat the call.
         """
+        def send(writes: Sequence[JSON], checks: Sequence[JSON]) -> None:
+            body = _without_none(agent_id=self.agent, writes=writes, checks=checks or None, lease=lease)
+            self._swarm._call("POST", "/batch", body, key=_idempotency_key(), has="keys")
+
         def commit(change: PreparedChange[_Returned]) -> _Returned:
+            if edits := _as_field_edits(change.writes):
+                try:
+                    send(edits, change.checks)
+                    return change.result
+                except HubError as error:
+                    if not _needs_whole_values(error):
+                        raise
             if change.writes:
-                body = _without_none(
-                    agent_id=self.agent, writes=change.writes, checks=change.checks or None, lease=lease)
-                self._swarm._call("POST", "/batch", body, key=_idempotency_key(), has="keys")
+                send(change.writes, change.checks)
             return change.result
 
         return _run_transaction(self._swarm, function, commit, attempts)
@@ -393,7 +403,8 @@ class State(StateReader, _DocumentWriter):
         Pass the change to `propose` or `ask_person`. It applies only while the parts that it opened are unchanged.
         """
         def keep(change: PreparedChange[_Returned]) -> PreparedChange[_Returned]:
-            return change
+            # The program gets plain dicts.
+            return PreparedChange([cast(Write, dict(write)) for write in change.writes], change.checks, change.result)
 
         return _run_transaction(self._swarm, function, keep, attempts)
 
