@@ -4400,6 +4400,10 @@ if hasattr(os, "register_at_fork"):
 _JSON_SCALARS = frozenset([str, int, float, bool, type(None)])
 
 
+class _PlainWrites(list[JSON]):
+    """Writes that have no models and no document bases, and so need no conversion."""
+
+
 class _StateEncoder:
     """Leaves other objects, such as times, to the JSON encoder, whose errors show where they are."""
 
@@ -15834,6 +15838,8 @@ class Swarm:
 
     def _change_fields(self, writes: Sequence[JSON] | None, checks: Sequence[_Check] | None) -> dict[str, JSON]:
         """The writes and checks of a batch or a completion."""
+        if isinstance(writes, _PlainWrites) and not checks:
+            return {"writes": writes}
         fields = _without_none(
             writes=_prepared_writes(writes), checks=list(map(_sendable_check, checks)) if checks else None)
         for write in fields.get("writes", ()):

@@ -24,6 +24,10 @@ from ._values import _to_json
 _JSON_SCALARS = frozenset([str, int, float, bool, type(None)])
 
 
+class _PlainWrites(list[JSON]):
+    """Writes that have no models and no document bases, and so need no conversion."""
+
+
 class _StateEncoder:
     """Leaves other objects, such as times, to the JSON encoder, whose errors show where they are."""
 

@@ -15,6 +15,7 @@ from .._errors import HubError, TaskExpired, TaskNotCompleted, _is_transient, _l
 from .._models import JSON, _TaskRef
 from .._older_hubs import _for_older_hub, _needing_policy_route, _needing_transactions
 from .._policies import PolicyReport
+from .._stored_values import _PlainWrites
 from .._typed_writes import _TypedWrite
 from ..types import (
     AgentHistory,
@@ -285,6 +286,8 @@ class AsyncSwarm:
 
     async def _change_fields(self, writes: Sequence[JSON] | None, checks: Sequence[_Check] | None) -> dict[str, JSON]:
         """The writes and checks of a batch or a completion."""
+        if isinstance(writes, _PlainWrites) and not checks:
+            return {"writes": writes}
         fields = _without_none(
             writes=_prepared_writes(writes), checks=list(map(_sendable_check, checks)) if checks else None)
         for write in fields.get("writes", ()):
