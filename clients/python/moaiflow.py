@@ -5852,7 +5852,7 @@ def _parse_status(line: str) -> tuple[str, int]:
 
 _Transferred = TypeVar("_Transferred", int, bytes)
 
-# The most bytes that one read takes, and so about the most that a stream holds for its caller.
+# The limit for each read. A stream buffers no more than this for its caller.
 _READ_BYTES = 65_536
 
 

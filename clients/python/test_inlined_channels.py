@@ -31,7 +31,7 @@ class InliningTests(SharedHubTests):
         self.assertEqual([each.checkpoint["channel_values"]["text"] for each in stored], values[::-1])
 
     def blob_count(self) -> int:
-        return len([key for key in self.swarm.state.keys() if "/blobs/" in key])  # noqa: SIM118, because it is no dict
+        return len([key for key in self.swarm.state.keys() if "/blobs/" in key])  # noqa: SIM118, not a dict
 
     def test_only_the_first_value_of_a_changing_channel_needs_a_blob(self) -> None:
         self.store([1, 2, 3, 4, 5])

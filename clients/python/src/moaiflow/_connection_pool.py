@@ -21,7 +21,7 @@ from ._retry import _TRANSPORT_ERRORS
 _MAX_ACTIVE_REQUESTS = 100
 # A connection stops reading when its caller is this many bytes behind.
 _MAX_UNREAD_BYTES = 1 << 20
-# The most bytes that one read takes.
+# The limit for each read.
 _BUFFER_BYTES = 65_536
 # Seconds after which a host's next address is tried too (RFC 8305).
 _NEXT_ADDRESS_DELAY = 0.25

@@ -17,7 +17,7 @@ from ._signals import _is_from_signal_handler
 
 _Transferred = TypeVar("_Transferred", int, bytes)
 
-# The most bytes that one read takes, and so about the most that a stream holds for its caller.
+# The limit for each read. A stream buffers no more than this for its caller.
 _READ_BYTES = 65_536
 
 
