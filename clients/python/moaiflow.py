@@ -13173,6 +13173,8 @@ class _OpenedPart:
     seen: bytes | None
     # Has the current value under the name "", so that the part can be set and removed like any field.
     holder: dict[str, JSON]
+    # Set once the part is changed or gets a draft. Until then, `seen` has its value.
+    is_touched: bool = False
 
     def value_at(self, path: _Path) -> JSON:
         return _part_at(self.holder, self.route_to(path))
@@ -13260,6 +13262,8 @@ class _KeyDraft:
         for draft in self._drafts_around(path) + self._drafts_below(path):
             draft.save()
         part = self._opened(path)
+        if path == part.path and part.seen is not None and not part.is_touched:
+            return marshal.loads(part.seen)
         value = part.holder
         for segment in part.route_to(path):
             value = _part_at(value, (segment,))
@@ -13273,6 +13277,7 @@ class _KeyDraft:
     def edit(self, path: _Path, model: _ModelType | None, initial: JSON) -> JSON:
         """Returns a mutable draft, which starts from the plain value `initial` if the part is absent."""
         part = self._opened(path)
+        part.is_touched = True
         value = part.value_at(path)
         kind = None if model is None else model.model
         if (known := self._drafts.get(id(value))) and known.model is kind:
@@ -13331,6 +13336,8 @@ class _KeyDraft:
                 self._discard(part, each.path)
         changed = {}
         for part in self._parts.values():
+            if not part.is_touched:
+                continue
             seen = _ABSENT if part.seen is None else marshal.loads(part.seen)
             # A key that is open as a whole has no other parts, and no unchecked additions.
             if not part.path and (fields := _FieldChanges.between(seen, part.holder.get(""))):
@@ -13412,6 +13419,7 @@ class _KeyDraft:
 
     def _store(self, part: _OpenedPart, path: _Path, value: JSON) -> None:
         """Creates the missing containers on the way."""
+        part.is_touched = True
         route = part.route_to(path)
         container: JSON = part.holder
         for depth, segment in enumerate(route):
@@ -13431,6 +13439,7 @@ class _KeyDraft:
 
     @staticmethod
     def _discard(part: _OpenedPart, path: _Path) -> None:
+        part.is_touched = True
         route = part.route_to(path)
         _remove_child(_part_at(part.holder, route[:-1]), route[-1])
 
