@@ -19,6 +19,9 @@ DATA_ONLY = {"48a1813", "588c4a6", "e988d57"}
 RELEASES = sorted(
     {path.name for path in SAMPLES.iterdir() if re.fullmatch("[0-9a-f]{7,}", path.name)} - DATA_ONLY | COMMITS.keys())
 TYPESCRIPT_TESTS = "clients/typescript/test/*.test.js"
+# This released test can end before its copy has its last outcome, and its proxy then closes before its client.
+RACING_FILE = "clients/typescript/test/copy-texts.test.js"
+RACING_TEST_END = "request.text.length, 0) < 500 * 200);\n"
 
 
 def git(*arguments):
@@ -53,6 +56,9 @@ def releases_with(*patterns):
 def extract(release, folder, path="."):
     """Writes the release's files under `path` into `folder`, and returns their place there."""
     subprocess.run(["tar", "-x", "-C", folder], input=_read("archive", _commit(release), path), check=True)
+    if (racing := Path(folder, RACING_FILE)).exists():
+        text = racing.read_text(encoding="utf-8")
+        racing.write_text(text.replace(RACING_TEST_END, f"{RACING_TEST_END}  await copy.flush();\n"), encoding="utf-8")
     return Path(folder, path)
 
 
