@@ -53,6 +53,23 @@ import Testing
     #expect(await site.doc.swarm.machine.core.ghosts.recordCount == 0)
   }
 
+  @Test("§5.12 a follower's conflict names no agent in a part that no rival has changed", arguments: [false, true])
+  func blame(changesTitleToo: Bool) async throws {
+    try field.edit {
+      $0["title"] = "mine"
+      $0["owner"]?["rating"] = 1
+    }
+    try field.edit {
+      $0["owner"]?["rating"] = 2
+      if changesTitleToo { $0["title"] = "still mine" }
+    }
+    try await site.office { $0["title"] = "theirs" }
+    try await site.back()
+    #expect(site.conflicts.first?.agent?.description == "ann")
+    let later = site.conflicts.filter { $0.path.description == "/owner/rating" }
+    #expect(later.map(\.reason) == [.followsRejected] && later.allSatisfy { $0.agent == nil })
+  }
+
   @Test("§5.12 a removal that may have made way for a refused item is refused")
   func removal() async throws {
     try field.edit { $0.addItem("x", by: "field") }

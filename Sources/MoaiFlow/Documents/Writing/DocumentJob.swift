@@ -75,10 +75,10 @@ struct DocumentJob: Sendable {
   }
 
   /// The stamp for an entry that refuses the job. Nil unless the job is a copy's edit.
-  func stamp(ifRefusedFor cause: Ghost.Cause) -> CopyEditStamp? {
+  func stamp(ifRefusedFor cause: Ghost.Cause, stored: @autoclosure () -> StateValue? = nil) -> CopyEditStamp? {
     guard case .copyEdit(let run) = origin else { return nil }
     var stamp = run.stamp
-    stamp.ghosts = run.dependence.update(ifRefusedFor: cause)
+    stamp.ghosts = run.dependence.update(ifRefusedFor: cause, stored: stored())
     return stamp
   }
 

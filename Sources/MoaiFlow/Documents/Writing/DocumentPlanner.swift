@@ -240,7 +240,8 @@ struct DocumentPlanner: Sendable {
     let size = versions.values.reduce(0) { $0 + $1.snapshot.size }
     var refusal = await MergeLane.run(for: versions.first?.value.epoch, bytes: size) { [job, fits, versions] in
       let summary = conflicts.prefix(DocumentResult.conflictLimit).map(\.shortened)
-      let stamp = job.stamp(ifRefusedFor: conflicts.allSatisfy { $0.reason == .followsRejected } ? .dependence : .rival)
+      let cause: Ghost.Cause = conflicts.allSatisfy { $0.reason == .followsRejected } ? .dependence : .rival
+      let stamp = job.stamp(ifRefusedFor: cause, stored: versions.first?.value.currentValue())
       var refusal = RecordedConflict(checks: checks, conflicts: summary, count: count, copyEdit: stamp)
       var room = ConflictTable.recordByteLimit
       let areSmall = conflicts.allSatisfy { conflict in

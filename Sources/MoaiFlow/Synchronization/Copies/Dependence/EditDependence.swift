@@ -102,7 +102,7 @@ struct EditDependence: Sendable, Hashable {
         }
       }
     }
-    dependencies.hasNoRival = followsRejected && !causes.isEmpty && !causes.contains(.rival)
+    dependencies.hasNoRival = followsRejected && causes.contains { $0 != .rival }
     guard followsRejected, !depends, dependencies.records.isEmpty, cancellations.isEmpty else { return }
     let replaced = parts.filter { $0.kind == .replaced && !$0.onlyInserts }.map { DocumentPath($0.steps) }
     guard !replaced.contains(where: { rules.refusesGuesses(at: $0.segments) }) else { return }
@@ -134,14 +134,17 @@ struct EditDependence: Sendable, Hashable {
   /// Nil if applying the edit changes no ghost.
   var updateIfApplied: GhostUpdate? { ghosts == known ? nil : GhostUpdate(ghosts: ghosts, isAfterRefusal: false) }
 
-  func update(ifRefusedFor cause: Ghost.Cause) -> GhostUpdate {
+  /// - Parameter stored: the key's value. It shows which parts of an edit with a conflict a rival has changed.
+  func update(ifRefusedFor cause: Ghost.Cause, stored: StateValue? = nil) -> GhostUpdate {
+    var stored = PartFinder(stored, rules: rules)
     var ghosts = ghosts
     ghosts.lastRefusal = edit
     // The ghosts of a deleted document must not meet the items of its successor.
     let parts = ghosts.outdatedEdit == nil ? EditedPart.all(from: seen, to: written, rules: rules) : []
     let ordered = parts.filter { $0.kind == .created } + parts.filter { $0.kind != .created }
     for part in ordered.prefix(Ghosts.limit + 1) {
-      ghosts.add(part, cause: cause, cancelling: cancellations[part.hashes])
+      let isUncontested = cause == .rival && stored.hash(at: part.hashes) == part.old?.contentHash ?? 0
+      ghosts.add(part, cause: isUncontested ? .dependence : cause, cancelling: cancellations[part.hashes])
     }
     if ghosts.parts.count > Ghosts.limit { ghosts.coverWholeDocument(showing: written) }
     return GhostUpdate(ghosts: ghosts, isAfterRefusal: true)

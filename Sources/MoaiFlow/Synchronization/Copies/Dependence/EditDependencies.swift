@@ -8,7 +8,7 @@ struct EditDependencies: Sendable, Hashable {
   var records: [DocumentPath] = []
   /// The sums in which the edit takes back a refused amount, as paths in the edited value.
   var sums: [DocumentPath] = []
-  /// Whether no other agent caused those refusals, so that no conflict may name one.
+  /// Whether the edit changes a refused part that no other agent has changed. No conflict may then name an agent.
   var hasNoRival = false
   /// The revisions of those refusals, and of the document's deletion. 0 is a refusal that the swarm does not know.
   var causes: [Revision] = []

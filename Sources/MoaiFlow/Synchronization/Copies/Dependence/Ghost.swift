@@ -8,7 +8,7 @@ struct Ghost: Sendable, Hashable {
   enum Cause: UInt8, Sendable {
     /// It conflicted with another agent's write.
     case rival
-    /// It built on another refused edit.
+    /// It built on another refused edit, or had its conflict in another part.
     case dependence
     /// A schema or a limit refused it, so it was not kept.
     case invalid
