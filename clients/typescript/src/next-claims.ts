@@ -86,8 +86,8 @@ export class NextClaims {
   }
 
   /**
-   * Only a repeat with the same key returns the leases of a lost response. So the request outlasts the client's
-   * patience, for at most the time of one lease. A worker that is stopping repeats it no further.
+   * Only a retry with the same key returns the leases of a lost response. The request is therefore retried beyond
+   * `patienceMs`, for at most one lease period. A worker that is stopping does not retry it.
    */
   private async request(completions: readonly Completion[], count: number, delivery: Delivery): Promise<Claimed> {
     const requestedAt = performance.now();
