@@ -127,6 +127,19 @@ public struct HubClient: Sendable {
     _ = try await transport.write(
       HubCall(.delete, ["v1", "swarms", name.description], marks: ["deleted"]), id: transport.newID())
   }
+
+  /// Deletes a swarm with all its history, and reports the stored tokens that name it.
+  ///
+  /// - Parameter revokingTokens: whether to revoke those tokens. Otherwise they open a later swarm of the same name.
+  @discardableResult
+  public func deleteSwarm(_ name: SwarmName, revokingTokens: Bool) async throws(SwarmError) -> SwarmDeletion {
+    let call = HubCall(
+      .delete, ["v1", "swarms", name.description], query: [("revoke_tokens", revokingTokens ? "true" : nil)],
+      marks: ["deleted"])
+    let response = try await transport.write(call, id: transport.newID())
+    // A hub before 0.8.0 reports no tokens.
+    return (try? response.reading { try SwarmDeletion.form.read($0) }) ?? SwarmDeletion(tokens: [], revokedTokens: [])
+  }
 }
 
 extension SwarmName {

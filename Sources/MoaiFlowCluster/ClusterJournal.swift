@@ -24,6 +24,8 @@ public final class ClusterJournal: Journal {
   private let refusal = Mutex<String?>(nil)
   /// How long nothing is tried after that, in tenths of a second.
   private static let restAfterRefusal = 100
+  /// The size up to which the runs of superseded checkpoints are kept.
+  private static let supersededBytes = 1 << 20
 
   init(_ store: any BlobStore, _ source: ClusterSource, _ swarm: SwarmName, _ record: SwarmRecord) {
     (self.store, self.source, self.swarm) = (store, source, swarm)
@@ -308,12 +310,17 @@ public final class ClusterJournal: Journal {
 
   func write(_ changes: [RecordChange]) async throws(JournalError) -> SwarmRecord.Run {
     var run = SwarmRecord.Run(id: source.random(), parts: 0, bytes: 0)
+    try await append(changes, to: &run)
+    return run
+  }
+
+  /// Adds parts to a run that no record names yet. A failure removes the whole run.
+  private func append(_ changes: [RecordChange], to run: inout SwarmRecord.Run) async throws(JournalError) {
     var left = changes[...]
     while !left.isEmpty {
       let part = RecordRun.part(of: left, limit: min(store.blobLimit, 900_000))
       for piece in RecordRun.pieces(of: part.bytes, limit: store.blobLimit) {
         do { try await store.put(piece, as: run.parts, of: run.id, in: epoch) } catch {
-          // No record names it yet.
           await remove(run: run.id)
           if case .refused(let what) = error { refusal.withLock { $0 = what } }
           throw JournalError(error, swarm)
@@ -323,7 +330,6 @@ public final class ClusterJournal: Journal {
       run.bytes += part.bytes.count
       left = left.dropFirst(part.count)
     }
-    return run
   }
 
   /// Removes a run if the record does not name it, because another process was faster. It may: who is told that somebody replaced the
@@ -337,28 +343,32 @@ public final class ClusterJournal: Journal {
     await remove(run: run.id)
   }
 
-  /// Writes the newest checkpoint anew as one run when its later runs outweigh the first: each record is so written twice, on average.
+  /// Rewrites the newest checkpoint as one run when its later runs outweigh the first, so that a record is written twice
+  /// on average.
+  ///
+  /// Erasing a run is expensive, however small it is. Small ones therefore stay until they are many. A trim erases them
+  /// at once.
   private func merge() async throws(JournalError) {
-    guard let checkpoint = seen.withLock({ $0.checkpoints.last }), let first = checkpoint.runs.first,
-      checkpoint.runs.count > 4,
-      checkpoint.runs.dropFirst().reduce(0, { $0 + $1.bytes }) > first.bytes || checkpoint.runs.count > 200
-    else { return }
+    guard let checkpoint = seen.withLock({ $0.checkpoints.last }), let first = checkpoint.runs.first else { return }
+    let (count, later) = (checkpoint.runs.count, checkpoint.runs.dropFirst().reduce(0) { $0 + $1.bytes })
+    guard count > 200 || later > first.bytes && count > (later > ClusterJournal.supersededBytes ? 4 : 32) else { return }
     try await rewrite(checkpoint)
   }
 
   /// Replaces a checkpoint's runs with their sum.
   private func rewrite(_ checkpoint: SwarmRecord.Checkpoint) async throws(JournalError) {
     var pass = RecordPass(checkpoint, of: swarm, epoch, in: store)
-    var changes: [RecordChange] = []
-    do {
-      while case let page = try await pass.next(10_000), !page.isEmpty {
-        changes += page.map { RecordChange(position: $0.position, bytes: $0.bytes) }
+    var run = SwarmRecord.Run(id: source.random(), parts: 0, bytes: 0)
+    while true {
+      let page: [CheckpointRecord]
+      do { page = try await pass.next(.max) } catch {
+        await remove(run: run.id)
+        guard try await isReplaced(checkpoint) else { throw error }
+        return
       }
-    } catch {
-      guard try await isReplaced(checkpoint) else { throw error }
-      return
+      if page.isEmpty { break }
+      try await append(page.map { RecordChange(position: $0.position, bytes: $0.bytes) }, to: &run)
     }
-    let run = try await write(changes)
     do throws(JournalError) {
       try await change { record throws(JournalError) in
         // Others may have saved checkpoints meanwhile, which go on from this one.

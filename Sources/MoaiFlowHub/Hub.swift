@@ -73,6 +73,7 @@ public struct Hub: Sendable {
       )
     }
     BackupFile.removeLeftovers(configuration)
+    await context.swarms.removeUnusedIndexes()
     // Before the first request.
     await context.shareSettings()
     let outcome: Result<Void, any Error>
@@ -144,7 +145,7 @@ extension Hub {
     return [
       IdleTimeoutHandler(idleTimeout: idleTimeout, fastPath: fastPath), ClientDisconnectHandler(), ContinueHandler(),
       ResponseCoalescer(),
-      ParserErrorHandler(), BodyTimeoutHandler(limit: idleTimeout, discardedBytes: configuration.discardedBytes),
+      SendMonitor(stallLimit: idleTimeout, memory: context.swarms.memory), ParserErrorHandler(), BodyTimeoutHandler(limit: idleTimeout, discardedBytes: configuration.discardedBytes),
     ]
   }
 

@@ -84,8 +84,8 @@ public struct HubConfiguration: Sendable {
   public var swarmIdleTimeout: Duration?
   /// The most resident memory for the whole process, in bytes. It needs Linux, and must be at least 256 MB.
   ///
-  /// Near the limit, the hub drops caches, closes idle swarms, and then refuses growth with `SwarmError.overLimit`. One
-  /// swarm can hold a tenth of the limit, so that it always fits into memory again.
+  /// Near the limit, the hub drops caches, closes idle swarms, lets large work wait, and then refuses growth with
+  /// `SwarmError.overLimit`. One swarm can hold a tenth of the limit, so that it always fits into memory again.
   public var memoryBytes: Int?
   /// The most bytes of current data in each swarm. History does not count.
   public var swarmQuotaBytes: Int?

@@ -21,7 +21,7 @@ final class HubContext: Sendable {
   let streams: StreamRegistry
   /// Requests that wait.
   let waits = StreamRegistry(limit: .max)
-  let events = EventCache()
+  let events: EventCache
   let news = AgentNewsEvents()
   let proposalNews = ProposalEvents()
   let requests = OpenRequests()
@@ -61,7 +61,8 @@ final class HubContext: Sendable {
       sharedSettings = nil
       contact = nil
     }
-    bodies = BodyBudget(configuration, memory: swarms.memory?.limit)
+    bodies = BodyBudget(configuration, memoryBytes: swarms.memory?.gauge.capacity)
+    events = EventCache(budget: swarms.caches)
     streams = StreamRegistry(limit: configuration.streams)
     noteRequest()
   }

@@ -9,6 +9,14 @@ struct HubMaintenance: Service {
   let context: HubContext
 
   func run() async throws {
+    await withGracefulShutdownHandler {
+      await maintain()
+    } onGracefulShutdown: { [swarms = context.swarms] in
+      Task { await swarms.abandonBackgroundWork() }
+    }
+  }
+
+  private func maintain() async {
     await withTaskGroup(of: Void.self) { group in
       group.addTask {
         await context.swarms.start()
@@ -16,7 +24,7 @@ struct HubMaintenance: Service {
         await forever(every: context.configuration.tickInterval) { await context.swarms.scanIfDue() }
       }
       group.addTask {
-        await forever(every: context.configuration.tickInterval) { await context.swarms.wakeDueSwarms() }
+        await forever(every: context.configuration.tickInterval) { await context.swarms.tick() }
       }
       group.addTask { await forever(every: HubSwarms.hintInterval) { await context.swarms.refreshHints() } }
       group.addTask {
@@ -49,10 +57,9 @@ struct HubMaintenance: Service {
       group.addTask {
         await forever(every: context.configuration.tickInterval) {
           let now = context.now()
-          CacheBudget.shared.removeIdle(now: context.configuration.time.monotonicMilliseconds())
+          context.swarms.caches.removeIdle(now: context.configuration.time.monotonicMilliseconds())
           context.access.refresh()
           context.endRevoked()
-          await context.swarms.retryFailed()
           context.swarms.storage.look(at: now)
           await context.swarms.warnOfTimes()
           for swarm in await context.swarms.running {

@@ -107,6 +107,22 @@ struct DatabaseFile {
     }
   }
 
+  /// Returns false if some pages may still have old content.
+  static func scrubAllPages(in pool: DatabasePool) -> Bool {
+    let isScrubbed = try? pool.writeWithoutTransaction { db -> Bool in
+      guard try Int.fetchOne(db, sql: "PRAGMA auto_vacuum") == 0 else { return true }
+      guard let pageSize = try Int.fetchOne(db, sql: "PRAGMA page_size"),
+        let file = SQLiteFile(.database, of: db.sqliteConnection)
+      else { return false }
+      // Cached pages have not been scrubbed.
+      defer { sqlite3_db_release_memory(db.sqliteConnection) }
+      return PageScrubber.scrubAllPages(of: file, pageSize: pageSize) {
+        (try? String.fetchOne(db, sql: "PRAGMA quick_check(1)")) == "ok"
+      }
+    }
+    return isScrubbed ?? false
+  }
+
   /// Opens the file without writing to it, beside the store that may hold it.
   ///
   /// - Parameter isStill: whether the reader may be told that the file does not change, which ``FileReader`` watches over.

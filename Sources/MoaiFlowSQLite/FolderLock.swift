@@ -13,7 +13,19 @@ package final class FolderLock: Sendable {
 
   package static func path(in folder: String) -> String { PathName.of(fileName, in: folder) }
 
+  /// The second line of the file, which tells the next holder whether ``PageScrubber`` has missed any page.
+  enum PageState: String {
+    /// The holder has moved the whole WAL into the database.
+    case scrubbed
+    /// Only the WAL has unscrubbed pages. After a crash, another program may move them into the database.
+    case logged
+    case unscrubbed
+  }
+
   private let descriptor: Mutex<CInt?>
+  private let note: String
+  /// Nil for a new folder, or if an earlier release has held it.
+  let previousPageState: PageState?
 
   /// - Parameter now: for the note in the file, in milliseconds since 1970.
   /// - Throws: `.locked` naming the holder, `.readOnly` if the lock file cannot be written.
@@ -27,8 +39,17 @@ package final class FolderLock: Sendable {
       guard reason == EWOULDBLOCK else { throw JournalError(errno: reason, path: path) }
       throw .locked(folder: folder, holder: FolderLock.note(in: descriptor) ?? "another process")
     }
-    FolderLock.write(note: FolderLock.noteOfThisProcess(now: now), to: descriptor)
+    previousPageState = FolderLock.lines(in: descriptor).dropFirst().first
+      .flatMap { PageState(rawValue: String(decoding: $0, as: UTF8.self)) }
+    note = FolderLock.noteOfThisProcess(now: now)
     self.descriptor = Mutex(descriptor)
+    record(previousPageState)
+  }
+
+  func record(_ state: PageState?) {
+    descriptor.withLock { descriptor in
+      if let descriptor { FolderLock.write(note: note + (state.map { "\($0.rawValue)\n" } ?? ""), to: descriptor) }
+    }
   }
 
   deinit {
@@ -48,12 +69,15 @@ package final class FolderLock: Sendable {
 
   /// The note in the file, if it reads like one; the file may hold anything.
   private static func note(in descriptor: CInt) -> String? {
-    var buffer = [UInt8](repeating: 0, count: 256)
-    let count = pread(descriptor, &buffer, buffer.count, 0)
-    guard count > 0 else { return nil }
-    let line = buffer[..<count].prefix { $0 != UInt8(ascii: "\n") }
+    guard let line = lines(in: descriptor).first?.prefix(256) else { return nil }
     guard line.starts(with: "process ".utf8), line.allSatisfy({ (0x20..<0x7F).contains($0) }) else { return nil }
     return String(decoding: line, as: UTF8.self)
+  }
+
+  private static func lines(in descriptor: CInt) -> [ArraySlice<UInt8>] {
+    var buffer = [UInt8](repeating: 0, count: 512)
+    let count = pread(descriptor, &buffer, buffer.count, 0)
+    return buffer[..<max(0, count)].split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
   }
 
   /// The note is a courtesy to whoever is refused: a full disk must not keep the holder from working.

@@ -20,6 +20,16 @@ package struct HistoryFolder: HistoryIndexStore {
   package func historyIndex(of swarm: SwarmName) -> any HistoryIndex {
     HistoryFile(folder: path, path: "\(path)/\(swarm).sqlite", isReadOnly: isReadOnly)
   }
+
+  package func removeHistoryIndexes(except swarms: Set<SwarmName>) {
+    guard !isReadOnly else { return }
+    for file in (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? [] {
+      guard let suffix = [".sqlite", ".sqlite-journal"].first(where: file.hasSuffix),
+        let swarm = try? SwarmName(String(file.dropLast(suffix.count))), !swarms.contains(swarm)
+      else { continue }
+      unlink("\(path)/\(file)")
+    }
+  }
 }
 
 extension SQLiteStore: HistoryIndexStore {
@@ -28,6 +38,8 @@ extension SQLiteStore: HistoryIndexStore {
   }
 
   package func historyIndex(of swarm: SwarmName) -> any HistoryIndex { historyFolder.historyIndex(of: swarm) }
+
+  package func removeHistoryIndexes(except swarms: Set<SwarmName>) { historyFolder.removeHistoryIndexes(except: swarms) }
 }
 
 /// A swarm's history index in a SQLite file of its own (`docs/internals/SQLite.md`, "The history index").

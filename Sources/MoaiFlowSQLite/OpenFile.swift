@@ -20,8 +20,11 @@ final class OpenFile: Sendable {
   /// Of those who put a swarm's checkpoints in order: two at once could write older records over newer ones.
   let turns = SwarmTurns()
   private let logEraser = LogEraser()
+  /// False if the database has pages that ``PageScrubber`` has missed.
+  private let isScrubbed: Bool
 
-  private init(path: String, access: Access) {
+  private init(path: String, access: Access, isScrubbed: Bool = true) {
+    self.isScrubbed = isScrubbed
     self.path = path
     self.access = access
   }
@@ -43,9 +46,15 @@ final class OpenFile: Sendable {
     // Before the lock: its file says which newer program that was, until this process writes there.
     try file.refuseNewer()
     let lock = try FolderLock(folder: file.folder, now: sources.now())
+    let previous = lock.previousPageState
+    // If a holder has crashed and its WAL is gone, another program has moved the pages without scrubbing them.
+    let isDue = previous == .unscrubbed || previous != .scrubbed && file.isLogEmpty && FileState(path: file.path).exists
+    lock.record(isDue ? .unscrubbed : .logged)
     let pool = try file.openForWriting(newEpoch: sources.newEpoch)
+    let isScrubbed = !isDue || DatabaseFile.scrubAllPages(in: pool)
+    if isDue, isScrubbed { lock.record(.logged) }
     let commitQueue = CommitQueue(pool: pool, path: file.path, now: sources.now)
-    return OpenFile(path: file.path, access: .writing(pool, commitQueue, lock))
+    return OpenFile(path: file.path, access: .writing(pool, commitQueue, lock), isScrubbed: isScrubbed)
   }
 
   static func reading(folder: String) throws(JournalError) -> OpenFile {
@@ -160,7 +169,7 @@ final class OpenFile: Sendable {
     if let startedReads {
       await withCheckedContinuation { continuation in startedReads.notify(queue: .global()) { continuation.resume() } }
     }
-    try await onThread { [path, access] () throws(JournalError) in
+    try await onThread { [path, access, isScrubbed] () throws(JournalError) in
       do {
         switch access {
         case .reading(let file): try file.close()
@@ -168,7 +177,8 @@ final class OpenFile: Sendable {
           defer { lock.release() }
           // SQLite checkpoints and removes the log only if the writer closes last, so the readers are released first.
           // A reader can outlive that, so the checkpoint is explicit. If it fails, the log still has the commits.
-          _ = try? pool.barrierWriteWithoutTransaction { try $0.checkpoint(.passive) }
+          let frames = try? pool.barrierWriteWithoutTransaction { try $0.checkpoint(.passive) }
+          if let frames, frames.walFrameCount == frames.checkpointedFrameCount, isScrubbed { lock.record(.scrubbed) }
           pool.releaseMemory()
           try pool.close()
         }

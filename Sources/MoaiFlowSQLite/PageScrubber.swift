@@ -1,3 +1,4 @@
+import Foundation
 import GRDBSQLite
 import Synchronization
 
@@ -48,8 +49,39 @@ enum PageScrubber {
     }
   }
 
+  /// Scrubs the pages that another program has moved from the WAL into the database. It reads the whole file.
+  ///
+  /// Scrubbing changes no byte that SQLite reads, so it is safe beside readers and under a power failure.
+  ///
+  /// - Parameter isIntact: asked before the first write. In a damaged page, live cells can look unallocated.
+  /// - Returns: false if some pages may still have old content.
+  static func scrubAllPages(of file: SQLiteFile, pageSize: Int, isIntact: () -> Bool) -> Bool {
+    guard let size = file.size else { return false }
+    guard size / Int64(pageSize) < pageLimit else { return true }
+    var hasWritten = false
+    let chunkSize = pageSize * 256
+    for start in stride(from: Int64(pageSize), to: size, by: chunkSize) {
+      guard let chunk = file.read(chunkSize, at: start) else { return false }
+      for offset in stride(from: 0, through: chunk.count - pageSize, by: pageSize) {
+        let page = chunk[offset..<offset + pageSize]
+        guard page.withUnsafeBytes(hasOldContent) else { continue }
+        guard hasWritten || isIntact(), file.write(page, at: start + Int64(offset)) == SQLITE_OK else { return false }
+        hasWritten = true
+      }
+    }
+    return !hasWritten || file.sync() == SQLITE_OK
+  }
+
+  private static func hasOldContent(_ page: UnsafeRawBufferPointer) -> Bool {
+    guard let gap = unallocatedSpace(of: page), let start = page.baseAddress?.advanced(by: gap.lowerBound) else {
+      return false
+    }
+    // All bytes are zero if the first is, and each equals the next.
+    return page[gap.lowerBound] != 0 || memcmp(start, start + 1, gap.count - 1) != 0
+  }
+
   /// Nil if this is not a b-tree page, or if it is full.
-  private static func unallocatedSpace(of page: UnsafeRawBufferPointer) -> Range<Int>? {
+  static func unallocatedSpace(of page: UnsafeRawBufferPointer) -> Range<Int>? {
     guard page.count >= 512 else { return nil }
     let headerSize: Int
     switch page[0] {
@@ -59,7 +91,8 @@ enum PageScrubber {
     }
     func number(at offset: Int) -> Int { Int(page[offset]) << 8 | Int(page[offset + 1]) }
     let endOfPointers = headerSize + 2 * number(at: 3)
-    let startOfCells = number(at: 5)
+    // Zero stands for 65,536, in an empty page of that size.
+    let startOfCells = number(at: 5) == 0 ? 65_536 : number(at: 5)
     return endOfPointers < startOfCells && startOfCells <= page.count ? endOfPointers..<startOfCells : nil
   }
 }

@@ -7,7 +7,7 @@ import MoaiFlow
 /// without bytes says that the record was removed. So a checkpoint costs what changed since the one before.
 enum RecordRows {
   /// Pages are cut here whatever the caller asks for, but hold at least one record.
-  static let largestPage = (records: 65_536, bytes: 64 << 20)
+  static let largestPage = (records: 65_536, bytes: 1 << 20)
 
   /// Writes the versions of a checkpoint, with which those go that only a dropped one showed.
   ///

@@ -35,11 +35,19 @@ struct SQLiteFile {
   }
 
   /// Up to `count` bytes from the start; nil if they cannot be read.
-  func prefix(_ count: Int) -> [UInt8]? {
+  func prefix(_ count: Int) -> [UInt8]? { read(count, at: 0) }
+
+  /// Up to `count` bytes; nil if they cannot be read.
+  func read(_ count: Int, at offset: Int64) -> [UInt8]? {
     guard let size else { return nil }
-    var bytes = [UInt8](repeating: 0, count: min(count, Int(size)))
+    var bytes = [UInt8](repeating: 0, count: min(count, Int(max(0, size - offset))))
     guard !bytes.isEmpty else { return bytes }
-    return methods.xRead?(file, &bytes, CInt(bytes.count), 0) == SQLITE_OK ? bytes : nil
+    return methods.xRead?(file, &bytes, CInt(bytes.count), offset) == SQLITE_OK ? bytes : nil
+  }
+
+  /// Returns SQLite's code.
+  func write(_ bytes: ArraySlice<UInt8>, at offset: Int64) -> CInt {
+    bytes.withUnsafeBytes { methods.xWrite?(file, $0.baseAddress, CInt($0.count), offset) ?? SQLITE_IOERR }
   }
 
   var size: Int64? {

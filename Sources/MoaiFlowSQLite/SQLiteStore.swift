@@ -45,6 +45,8 @@ public final class SQLiteStore: JournalStore, SwarmSharingStore {
       try OpenFile.writing(folder: folder, sources: sources)
     }
     if try await file.read({ try Discarded.areThere(in: $0) }) {
+      // An earlier process ended during a deletion, possibly before it had removed the swarm's index.
+      if let names = try? await swarms() { removeHistoryIndexes(except: Set(names)) }
       // Nobody waits for it; it ends at the latest when the store is closed.
       Task { [file] in try? await file.removeDiscarded() }
     }

@@ -15,9 +15,9 @@ struct FailedSwarmTests {
     await #expect(throws: Problem.self) { _ = try await swarms.swarm(name) }
     #expect(await swarms.failed == [name])
     try await store.delete(name)
-    await swarms.retryFailed(at: .now + .seconds(30))
+    await swarms.tick(at: .now + .seconds(30))
     #expect(await swarms.failed == [name])
-    await swarms.retryFailed(at: .now + .seconds(120))
+    await swarms.tick(at: .now + .seconds(120))
     await #expect(throws: Problem.self) { _ = try await swarms.swarm(name) }
     #expect(await swarms.failed == [])
   }

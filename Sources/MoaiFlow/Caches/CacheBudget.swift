@@ -15,42 +15,32 @@ package final class CacheBudget: Sendable {
     weak var cache: (any Member)?
   }
 
-  /// The budget of all swarms in this process. A higher limit lets more bases of documents skip the journal.
+  /// The budget of the swarms that no hub serves. A higher limit lets more bases of documents skip the journal.
   package static let shared = CacheBudget(bytes: 128 << 20)
 
   /// Two rounds halve the largest cache, so only concurrent stores can use up so many.
   private static let evictionRounds = 128
 
-  private let limitBytes: Atomic<Int>
+  let limit: Int
   private let usedBytes = Atomic(0)
-  /// The hubs of one process can have different clocks, so only the latest time counts.
-  private let latestTime = Atomic(Int64.min)
   /// Only the caches that have entries. A cache takes this lock inside its own, so never call a cache under it.
   private let members = Mutex<[ObjectIdentifier: WeakMember]>([:])
   /// Makes other writers wait for an eviction instead of repeating it.
   private let eviction = Mutex(())
 
-  init(bytes: Int) { limitBytes = Atomic(bytes) }
+  package init(bytes: Int) { limit = bytes }
 
   /// The size of all entries.
   package var bytes: Int { usedBytes.load(ordering: .relaxed) }
-  var limit: Int { limitBytes.load(ordering: .relaxed) }
 
-  /// A lower limit takes effect before this returns.
-  package func setLimit(bytes: Int) {
-    limitBytes.store(max(0, bytes), ordering: .relaxed)
-    enforceLimit()
-  }
-
-  /// Frees most of the memory. The smallest caches stay, such as the notes on what agents have read.
-  package func shrink() { shrink(to: limit / 8) }
+  /// Frees all but a fraction of the limit. The smallest caches stay, such as the notes on what agents have read.
+  package func shrink(by divisor: Int) { shrink(to: limit / divisor) }
 
   /// Drops the entries that have been unused for their cache's lifetime. Call it about once a second.
   ///
   /// - Parameter now: a monotonic time in milliseconds.
   package func removeIdle(now: Int64) {
-    let latest = latestTime.max(now, ordering: .relaxed).newValue
-    for cache in caches { cache.removeIdle(now: latest) }
+    for cache in caches { cache.removeIdle(now: now) }
   }
 
   private var caches: [any Member] { members.withLock { $0 }.values.compactMap(\.cache) }

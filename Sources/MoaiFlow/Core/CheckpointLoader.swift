@@ -89,20 +89,23 @@ extension SwarmState {
   /// - Throws: `.corrupt` naming the checkpoint's revision if a record cannot be read; `.trimmed` if `limit` lies before
   ///   the horizon.
   package static func loading(
-    from journal: any Journal, upTo limit: Revision = .max, limits: TableLimits = TableLimits(), pageSize: Int = 10_000
-  ) async throws(JournalError) -> SwarmState {
+    from journal: any Journal, upTo limit: Revision = .max, limits: TableLimits = TableLimits(), pageSize: Int = 10_000,
+    memory: ReplayMemory? = nil
+  ) async throws(SwarmError) -> SwarmState {
     guard let checkpoint = try await journal.newestCheckpoint(upTo: limit) else {
-      let horizon = try await journal.horizon()
-      guard horizon <= limit else { throw .trimmed(horizon: horizon) }
+      let horizon: Revision
+      do { horizon = try await journal.horizon() } catch { throw SwarmError(error) }
+      guard horizon <= limit else { throw SwarmError(.trimmed(horizon: horizon)) }
       var state = SwarmState(epoch: journal.epoch, limits: limits)
       state.pastEpochs = journal.pastEpochs
       return state
     }
     var loader = CheckpointLoader(epoch: journal.epoch, limits: limits)
-    var failure: JournalError?
+    var failure: SwarmError?
     do {
       var page = try await journal.checkpointRecords(of: checkpoint.revision, after: nil, limit: pageSize)
       while let last = page.last {
+        try await memory?.prepare(toDecode: page.reduce(0) { $0 + $1.bytes.count })
         // The engine reads the next page while this one is taken in.
         async let next = journal.checkpointRecords(of: checkpoint.revision, after: last.position, limit: pageSize)
         for record in page { try loader.take(record) }
@@ -114,17 +117,23 @@ extension SwarmState {
       // For a reader beside the folder's holder the checkpoint may have gone, or been replaced, between two pages.
       if try await journal.newestCheckpoint(upTo: limit) == checkpoint { return state }
     } catch let error as JournalError {
-      failure = error
+      failure = SwarmError(error)
+    } catch let error as SwarmError {
+      throw error
     } catch {
       failure = .corrupt(revision: checkpoint.revision, "its checkpoint cannot be read: \(error)")
     }
     if let failure, try await journal.newestCheckpoint(upTo: limit) == checkpoint { throw failure }
-    return try await loading(from: journal, upTo: limit, limits: limits, pageSize: pageSize)
+    return try await loading(from: journal, upTo: limit, limits: limits, pageSize: pageSize, memory: memory)
   }
 }
 
 extension Journal {
-  fileprivate func newestCheckpoint(upTo limit: Revision) async throws(JournalError) -> CheckpointHeader? {
-    limit == .max ? try await checkpoint() : try await checkpoints().last { $0.revision <= limit }
+  fileprivate func newestCheckpoint(upTo limit: Revision) async throws(SwarmError) -> CheckpointHeader? {
+    do {
+      return limit == .max ? try await checkpoint() : try await checkpoints().last { $0.revision <= limit }
+    } catch {
+      throw SwarmError(error)
+    }
   }
 }

@@ -44,8 +44,15 @@ extension CheckpointedTable {
 struct CheckpointDraft {
   private(set) var upserted: [CheckpointRecord] = []
   private(set) var removed: [CheckpointRecord.Position] = []
+  private(set) var counted = (records: 0, bytes: 0)
+  private let onlyCounts: Bool
+
+  /// - Parameter onlyCounts: drops the records, so that measuring a swarm needs no copy of it.
+  init(onlyCounts: Bool = false) { self.onlyCounts = onlyCounts }
 
   mutating func put(_ table: UInt8, _ id: [UInt8], _ bytes: [UInt8]) {
+    counted = (counted.records + 1, counted.bytes + bytes.count)
+    guard !onlyCounts else { return }
     upserted.append(CheckpointRecord(table: table, id: id, bytes: bytes))
   }
 

@@ -32,13 +32,12 @@ extension Swarm {
     if machine.core.hasHistory { return true }
     guard horizon > 0 else { return false }
     do {
-      let floor = try await SwarmState.loading(from: journal, upTo: horizon, limits: options.tableLimits)
+      let floor = try await SwarmState.loading(
+        from: journal, upTo: horizon, limits: options.tableLimits, memory: replayMemory())
       return floor.revision < horizon || floor.holdsHistory
     } catch .trimmed {
       // Another hub has trimmed further.
       return false
-    } catch {
-      throw SwarmError(error)
     }
   }
 

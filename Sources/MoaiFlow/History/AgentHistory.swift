@@ -54,7 +54,7 @@ extension SwarmOperation where Value == AgentHistoryPage {
 
 extension AgentHistoryPage.Event {
   fileprivate init(at revision: Revision, _ outcome: Outcome, in journal: ReplayableJournal) async throws(SwarmError) {
-    guard let stored = try await journal.entries.page(after: revision - 1, upTo: revision).first else {
+    guard let stored = try await journal.page(after: revision - 1, upTo: revision).first else {
       throw .corrupt(revision: revision, "the entry is missing")
     }
     let entry = try stored.entry(after: revision - 1)

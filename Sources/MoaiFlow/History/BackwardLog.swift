@@ -117,7 +117,7 @@ struct BackwardLog: Sendable {
   }
 
   private func read(_ revision: Revision, _ journal: ReplayableJournal) async throws(SwarmError) -> JournalEntry {
-    guard let stored = try await journal.entries.page(after: revision - 1, upTo: revision).first else {
+    guard let stored = try await journal.page(after: revision - 1, upTo: revision).first else {
       throw .corrupt(revision: revision, "the entry is missing")
     }
     return stored

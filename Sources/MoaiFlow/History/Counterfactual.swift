@@ -56,16 +56,10 @@ struct Counterfactual {
   }
 
   /// Goes through the journal again. Costs the bytes read and the operations of the entries that count.
-  mutating func run(_ journal: any Journal, after start: Revision, through end: Revision) async throws(SwarmError) {
+  mutating func run(_ journal: ReplayableJournal, after start: Revision, through end: Revision) async throws(SwarmError) {
     var position = start
     while position < end {
-      let page: [JournalEntry]
-      do {
-        page = try await journal.read(
-          after: position, entryLimit: Int(min(1_000, end - position)), byteLimit: 8 << 20)
-      } catch {
-        throw SwarmError(error)
-      }
+      let page = try await journal.page(after: position, upTo: end, entryLimit: 1_000, byteLimit: 8 << 20)
       guard let last = page.last else { throw .corrupt(revision: position + 1, "the entry is missing") }
       for stored in page {
         guard let keys = keysAt[stored.revision] else { continue }

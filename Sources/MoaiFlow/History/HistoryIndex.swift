@@ -28,6 +28,9 @@ package protocol HistoryIndex: Sendable {
 /// A place that keeps one history index per swarm.
 package protocol HistoryIndexStore: Sendable {
   func historyIndex(of swarm: SwarmName) -> any HistoryIndex
+
+  /// Deletes the indexes of all other swarms.
+  func removeHistoryIndexes(except swarms: Set<SwarmName>)
 }
 
 /// The entries whose records are complete in an index.

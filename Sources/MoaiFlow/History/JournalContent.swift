@@ -54,13 +54,10 @@ enum JournalContent: Sendable, Hashable {
 
 extension HistoryPage.Change {
   /// The change with any content that the index has left in the journal, and the size of that content.
-  func addingContent(of key: StateKey, from journal: any Journal) async throws(SwarmError) -> (change: Self, bytes: Int)
+  func addingContent(of key: StateKey, from journal: ReplayableJournal) async throws(SwarmError) -> (change: Self, bytes: Int)
   {
     guard let journalContent else { return (self, 0) }
-    let stored: JournalEntry?
-    do { stored = try await journal.read(after: revision - 1, entryLimit: 1, byteLimit: 1).first } catch {
-      throw SwarmError(error)
-    }
+    let stored = try await journal.page(after: revision - 1, upTo: revision).first
     let writes = try stored?.entry(after: revision - 1).writes.filter { $0.key == key } ?? []
     guard let whole = journalContent.completing(self, from: writes) else {
       throw .corrupt(revision: revision, "the entry lacks the write that the history index names")
@@ -71,7 +68,7 @@ extension HistoryPage.Change {
 
 extension HistorySlice<HistoryPage.Change> {
   /// Reads the content that the index has left in the journal. It ends the page early if that content is large.
-  func addingContent(of key: StateKey, from journal: any Journal) async throws(SwarmError) -> HistorySlice {
+  func addingContent(of key: StateKey, from journal: ReplayableJournal) async throws(SwarmError) -> HistorySlice {
     var page = self
     var bytes = 0
     for (index, change) in items.enumerated() {

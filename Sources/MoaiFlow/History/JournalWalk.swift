@@ -21,13 +21,8 @@ struct JournalWalk {
   mutating func next() async throws(SwarmError) -> Step? {
     guard state.revision < end else { return nil }
     if page.isEmpty {
-      do {
-        page = try await journal.entries.read(
-          after: state.revision, entryLimit: Int(min(Int64(JournalWalk.pageEntries), end - state.revision)),
-          byteLimit: JournalWalk.pageBytes)[...]
-      } catch {
-        throw SwarmError(error)
-      }
+      page = try await journal.page(
+        after: state.revision, upTo: end, entryLimit: JournalWalk.pageEntries, byteLimit: JournalWalk.pageBytes)[...]
     }
     guard let stored = page.popFirst() else {
       throw .corrupt(revision: state.revision + 1, "the entry is missing")

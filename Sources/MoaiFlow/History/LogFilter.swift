@@ -48,10 +48,14 @@ package struct LogReader: Sendable {
   private let since: Revision
   private let filter: LogFilter
   private let subjects: [HistorySubject]
+  package let memory: ReplayMemory?
+  /// The stored size of the entry that ``next()`` has returned last.
+  package private(set) var entryBytes = 0
 
   /// - Parameter revision: nil starts at the oldest entry that is kept.
-  package init(_ journal: any Journal, after revision: Revision?, filter: LogFilter) async throws(SwarmError) {
-    replay = try await JournalReplay(journal, after: revision)
+  package init(_ journal: any Journal, after revision: Revision?, filter: LogFilter, memory: ReplayMemory? = nil) async throws(SwarmError) {
+    replay = try await JournalReplay(journal, after: revision, memory: memory)
+    self.memory = memory
     (since, self.filter, subjects) = (revision ?? 0, filter, filter.subjects)
   }
 
@@ -73,6 +77,7 @@ package struct LogReader: Sendable {
       for key in isSelected && !filter.keepsTextSteps ? item.keysWithTextSteps : [] {
         item.addWholeLines(of: key, after: replay.state.reading(of: key)?.value)
       }
+      entryBytes = step.stored.payload.count
       return (item, isSelected)
     }
     return nil

@@ -122,7 +122,7 @@ struct PastKey: Sendable {
       value = next
     }
     for indexed in changes[(changes.lastIndex(where: \.replacesValue) ?? 0)...] {
-      let change = try await indexed.addingContent(of: snapshot.key, from: journal.entries).change
+      let change = try await indexed.addingContent(of: snapshot.key, from: journal).change
       switch change.content {
       case .deleted: value = .none
       case .value(let whole): value = whole

@@ -66,7 +66,7 @@ struct RewindPlanner: Sendable {
   ) async throws(SwarmError) -> Plan {
     let plain = affected.filter { !scan.documents.contains($0.key) }
     var counterfactual = Counterfactual(scan, counting: plain.mapValues(\.counts))
-    if !plain.isEmpty { try await counterfactual.run(journal.entries, after: start, through: head) }
+    if !plain.isEmpty { try await counterfactual.run(journal, after: start, through: head) }
     var covered: [StateKey: Set<Revision>] = [:]
     for (key, course) in affected where scan.documents.contains(key) {
       covered[key] = Set(course.covered.compactMap { scan.timelines[key]?.facts[$0].revision })

@@ -8,7 +8,7 @@ extension SwarmMachine {
       record throws(DecodingFailure) in
       try record.changes()
     } finish: { [documentCache, indexer = options.historyIndexer] indexed, journal throws(SwarmError) in
-      let found = try await indexed.addingContent(of: query.key, from: journal.entries)
+      let found = try await indexed.addingContent(of: query.key, from: journal)
       let versions = DocumentVersions(snapshot: snapshot, journal: journal.entries, cache: documentCache) {
         revision throws(SwarmError) in
         try await PastKey(snapshot: snapshot, revision: revision, journal: journal, indexer: indexer).value()

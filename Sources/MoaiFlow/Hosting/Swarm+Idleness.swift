@@ -15,6 +15,15 @@ extension Swarm {
     return isDue || writing.isTaken || saving.isTaken || trimming != nil ? .working : .idle
   }
 
+  /// Closes the swarm for a hub that will open it again on demand.
+  ///
+  /// On shared servers, a few entries get no checkpoint. Erasing a checkpoint later makes a NATS server rewrite a block
+  /// of megabytes, which costs far more than replaying them. Retention by time needs each checkpoint.
+  package func evict() async throws(SwarmError) {
+    let isShort = machine.core.revision - machine.checkpointRevision < 500 && machine.bytesSinceCheckpoint < 256 << 10
+    try await shutDown(savesCheckpoint: !(isShared && isShort && machine.retention.milliseconds == nil))
+  }
+
   private var nextDeadline: Int64 {
     min(step { $0.core.nextDeadline }, retentionDueAt ?? .max)
   }
@@ -24,7 +33,7 @@ extension Swarm {
     let load = load()
     var hint = SwarmHint(
       status: machine.status(in: machine.core), wakeTime: machine.core.needsSupervision ? 0 : nextDeadline,
-      bytes: step { $0.approximateDataBytes() }, hasRetention: machine.core.settings.settings.retention.isBounded,
+      size: step { $0.approximateSize() }, hasRetention: machine.core.settings.settings.retention.isBounded,
       failedAgents: load.failedAgents, copies: load.copies, openConflicts: load.openConflicts,
       tasks: load.tasks.map(\.count))
     for count in SwarmHint.consensusCounts {

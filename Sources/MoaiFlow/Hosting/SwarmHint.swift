@@ -4,13 +4,12 @@ import MoaiCRDT
 ///
 /// A hint is derived from the journal. If it is missing, damaged or outdated, the hub opens the swarm.
 package struct SwarmHint: Sendable, Equatable {
-  private static let version: Int64 = 1
+  private static let version: Int64 = 2
 
   package let status: SwarmStatus
   /// When the swarm must be open again, in milliseconds since 1970. `.max` means never.
   package var wakeTime: Int64
-  /// The approximate size of the current data.
-  package let bytes: Int
+  package let size: SwarmSize
   package let hasRetention: Bool
   package let failedAgents: Int
   package let copies: Int
@@ -33,7 +32,7 @@ extension SwarmHint {
     for number in [status.revision, status.horizon, status.checkpoint, Int64(status.keys)] { writer.signed(number) }
     writer.fixed64(status.chain)
     writer.signed(wakeTime)
-    for count in [bytes, hasRetention ? 1 : 0, failedAgents, copies, openConflicts] + tasks {
+    for count in [size.data, size.memory ?? -1, hasRetention ? 1 : 0, failedAgents, copies, openConflicts] + tasks {
       writer.signed(Int64(count))
     }
     for count in Self.consensusCounts { writer.signed(consensus[keyPath: count]) }
@@ -41,17 +40,19 @@ extension SwarmHint {
     return writer.bytes
   }
 
-  /// Nil if the bytes are damaged or have another version.
+  /// Nil if the bytes are damaged or have a newer version.
   package init?(decoding stored: [UInt8], of name: SwarmName) {
     var reader = ByteReader(stored)
     func number() throws -> Int64 { try reader.signed("hint") }
     do {
-      guard try number() == Self.version else { return nil }
+      let version = try number()
+      guard 1...Self.version ~= version else { return nil }
       status = try SwarmStatus(
         name: name, epoch: Epoch(reader.fixed64("hint")), revision: number(), horizon: number(), checkpoint: number(),
         keys: Int(number()), chain: reader.fixed64("hint"))
       wakeTime = try number()
-      bytes = try Int(number())
+      let (data, memory) = try (Int(number()), version > 1 ? Int(number()) : -1)
+      size = SwarmSize(data: data, memory: memory < 0 ? nil : memory)
       hasRetention = try number() == 1
       failedAgents = try Int(number())
       copies = try Int(number())

@@ -3,31 +3,41 @@ import MoaiCRDT
 extension SwarmState {
   /// The bytes that a key counts beside its name and value.
   static let keyOverhead = 64
-  /// A smaller entry that finishes work, such as a vote or a task's result, does not count as growth.
+  /// A smaller entry that finishes work, such as a vote, does not count as growth.
   private static let smallEntryBytes = 4 << 10
 
-  /// The size of the keys, tasks, messages and other records, without history. O(records)
-  var dataBytes: Int {
-    var copy = self
-    var records = CheckpointDraft()
+  /// The memory of a record beside its values: its slots in tables and indexes.
+  private static let recordOverhead = 400
+
+  /// Measures the keys, tasks, messages and other records, without history. O(parts)
+  var size: SwarmSize {
     // Keys know their size. Remembered responses and ended proposals and questions are history, which users cannot delete.
     let skipped: Set = [
       CheckpointTable.keys, CheckpointTable.commands, CheckpointTable.spentCommands, CheckpointTable.proposals,
       CheckpointTable.questions,
     ]
+    var copy = self
+    var records = CheckpointDraft(onlyCounts: true)
     for table in Self.tables where skipped.isDisjoint(with: table.numbers) {
       table.markAllChanged(&copy)
       _ = table.save(&copy, &records)
     }
-    var total = records.upserted.reduce(proposals.openBytes + questions.openBytes) { $0 + $1.bytes.count }
-    for slot in state.keys.slots where !state.keys[slot].record.isDeleted {
-      total += Self.keyOverhead + state.keys.id(of: slot).name.count + state.keys[slot].record.viewSize
+    let open = proposals.openBytes + questions.openBytes
+    var data = records.counted.bytes + open
+    let count = records.counted.records + remembered.recordCount + proposals.recordCount + questions.recordCount
+    var memory = count * Self.recordOverhead + open * 4
+    for task in tasks.tasks.values { memory += task.specification.payload.heapBytes + (task.result?.heapBytes ?? 0) }
+    for letter in mail.letters.values { memory += letter.body.heapBytes }
+    for slot in state.keys.slots {
+      let record = state.keys[slot].record
+      memory += Self.recordOverhead + record.heapBytes
+      if !record.isDeleted { data += Self.keyOverhead + state.keys.id(of: slot).name.count + record.viewSize }
     }
-    return total
+    return SwarmSize(data: data, memory: memory)
   }
 
-  /// Estimates what an entry of this size adds to ``dataBytes``. Deletes, renewals and acknowledgements add nothing.
-  func growth(by entry: Entry, bytes: Int) -> Int {
+  /// Estimates what an entry of this size adds to the data. Deletes, renewals and acknowledgements add nothing.
+  func growth(by entry: Entry, bytes: Int, countingResults: Bool) -> Int {
     if entry.author == .journal { return 0 }
     if case .conflict(let conflict) = entry.action { return conflict.kept?.count ?? 0 }
     // A copy must be able to open, so that it can delete.
@@ -38,6 +48,11 @@ extension SwarmState {
     case .task(.create, _), .task(.begin, _), .task(.plan, _), .message(.send, _), .consensus(.propose, _),
       .question(.ask, _), .state(.rewind):
       return bytes
+    case .task(.complete(_, let result, _, _), _) where !countingResults:
+      var writer = ByteWriter()
+      result?.encode(into: &writer)
+      let rest = bytes - writer.bytes.count
+      return rest > Self.smallEntryBytes ? rest : 0
     case .journal, .settings, .message: return 0
     default: return bytes > Self.smallEntryBytes ? bytes : 0
     }

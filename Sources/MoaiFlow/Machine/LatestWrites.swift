@@ -17,8 +17,12 @@ final class LatestWrites: Sendable {
   /// The largest value that is kept, in bytes of JSON.
   fileprivate static let valueBytes = 4 << 10
 
-  private let writes = BudgetedCache<AgentID, [Write]>(generationBytes: 8 << 20, lifetime: .seconds(300))
+  private let writes: BudgetedCache<AgentID, [Write]>
   private let horizon = Atomic<Revision>(0)
+
+  init(budget: CacheBudget = .shared) {
+    writes = BudgetedCache(generationBytes: 8 << 20, lifetime: .seconds(300), budget: budget)
+  }
 
   /// Nil if the write's result is not kept.
   func answers(to agent: AgentID, at revision: Revision) -> [Answer]? {
@@ -47,13 +51,16 @@ final class LatestWrites: Sendable {
 
 extension LatestWrites {
   /// Applies what the journal has behind a state, and keeps what its writes left.
-  convenience init(replaying journal: any Journal, in core: inout SwarmState, indexer: HistoryIndexer?)
-    async throws(SwarmError)
+  ///
+  /// - Returns: the size of the entries.
+  func replay(_ journal: ReplayableJournal, in core: inout SwarmState, indexer: HistoryIndexer?)
+    async throws(SwarmError) -> Int
   {
-    self.init()
+    var bytes = 0
     indexer?.begin(after: core)
     while case let page = try await journal.page(after: core.revision), !page.isEmpty {
       for stored in page {
+        bytes += stored.payload.count
         let entry = try stored.entry(after: core.revision)
         let applied = core.apply(
           entry, revision: stored.revision, appendedAt: stored.appendedAt, payloadHash: stored.payload.stableHash)
@@ -65,6 +72,7 @@ extension LatestWrites {
       }
     }
     forget(upTo: core.horizon.revision)
+    return bytes
   }
 }
 

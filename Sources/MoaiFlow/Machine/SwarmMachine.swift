@@ -29,7 +29,7 @@ package struct SwarmMachine: Sendable {
 
   var queue = CommandQueue()
   /// The results of recent writes, cached for retries.
-  var latestWrites = LatestWrites()
+  var latestWrites: LatestWrites
   let documentCache: DocumentCache
   /// An append whose outcome is still unknown.
   var doubt: UncertainAppend?
@@ -109,7 +109,8 @@ package struct SwarmMachine: Sendable {
     epoch = core.epoch
     stalenessLimit = core.remembered.isShared ? options.stalenessLimit?.milliseconds : nil
     volatileMemory = VolatileMemory(limits: options.volatileMemory)
-    documentCache = DocumentCache(shownValues: options.closedSwarmNotes?.notes(of: core.epoch))
+    documentCache = DocumentCache(shownValues: options.closedSwarmNotes?.notes(of: core.epoch), budget: options.cacheBudget)
+    latestWrites = LatestWrites(budget: options.cacheBudget)
     lastClaimableAt = core.revision
     health = HealthTracker(options.failureDetection, pauseLimit: options.pauseLimit)
   }

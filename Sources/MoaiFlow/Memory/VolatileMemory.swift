@@ -52,6 +52,9 @@ public final class VolatileMemory: Sendable {
     }
   }
 
+  /// The size of all entries, as ``Limits/bytes`` counts it.
+  package var bytes: Int { contents.withLock { $0.bytes } }
+
   var isEmpty: Bool { contents.withLock { $0.entries.isEmpty } }
 
   func retrieve(_ name: MemoryName) -> MemoryEntry? {

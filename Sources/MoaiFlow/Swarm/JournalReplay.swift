@@ -13,20 +13,23 @@ package struct JournalReplay: Sendable {
   private static let pageBytes = 8 << 20
 
   package private(set) var state: SwarmState
-  private let journal: any Journal
+  private let journal: ReplayableJournal
   private var page: ArraySlice<JournalEntry> = []
 
   /// - Parameter revision: the last entry that need not be given; nil: the horizon.
   /// - Throws: `.trimmed` if that lies before the horizon; `.corrupt` if the checkpoint cannot be read.
-  package init(_ journal: any Journal, after revision: Revision? = nil) async throws(SwarmError) {
-    self.journal = journal
+  package init(_ journal: any Journal, after revision: Revision? = nil, memory: ReplayMemory? = nil)
+    async throws(SwarmError)
+  {
+    self.journal = ReplayableJournal(entries: journal, memory: memory)
+    try await memory?.prepareForState()
+    let start: Revision
     do throws(JournalError) {
-      let start: Revision
       if let revision { start = revision } else { start = try await journal.horizon() }
-      state = try await SwarmState.loading(from: journal, upTo: start)
     } catch {
       throw SwarmError(error)
     }
+    state = try await SwarmState.loading(from: journal, upTo: start, memory: memory)
   }
 
   /// The next entry, applied; nil at the end of the journal. After nil it may be asked again: entries may have come.
@@ -44,19 +47,12 @@ package struct JournalReplay: Sendable {
 
   private func readPage() async throws(SwarmError) -> [JournalEntry] {
     let after = state.revision
+    let (entries, bytes) = (JournalReplay.pageEntries, JournalReplay.pageBytes)
     do {
-      return try await journal.read(
-        after: after, entryLimit: JournalReplay.pageEntries, byteLimit: JournalReplay.pageBytes)
+      return try await journal.page(after: after, entryLimit: entries, byteLimit: bytes)
     } catch .corrupt(let revision, _) where revision > after + 1 {
-      // The entries before the damaged one are intact; asking for no more than them gives them.
-      do {
-        return try await journal.read(
-          after: after, entryLimit: Int(revision - 1 - after), byteLimit: JournalReplay.pageBytes)
-      } catch {
-        throw SwarmError(error)
-      }
-    } catch {
-      throw SwarmError(error)
+      // The entries before the damaged one are intact.
+      return try await journal.page(after: after, upTo: revision - 1, entryLimit: entries, byteLimit: bytes)
     }
   }
 }

@@ -8,7 +8,8 @@ extension Swarm {
   /// How often a query starts again because history was trimmed while it read. Each restart can cost a replay.
   private static let trimRestartLimit = 3
 
-  private var past: ReplayableJournal { ReplayableJournal(entries: journal, limits: options.tableLimits) }
+  /// The journal for one reader of history, with a reservation of its own.
+  var past: ReplayableJournal { ReplayableJournal(entries: journal, limits: options.tableLimits, memory: replayMemory()) }
 
   private enum Progress<Answer: Sendable>: Sendable {
     case done(Answer)

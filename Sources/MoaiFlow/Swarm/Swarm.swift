@@ -84,9 +84,15 @@ public actor Swarm {
     _ name: SwarmName = .default, in store: any JournalStore, createIfMissing: Bool = true,
     options: SwarmOptions = SwarmOptions()
   ) async throws(SwarmError) -> Swarm {
+    try await open(name, in: store, createIfMissing: createIfMissing, options: options, memory: nil)
+  }
+
+  package static func open(
+    _ name: SwarmName, in store: any JournalStore, createIfMissing: Bool, options: SwarmOptions, memory: ReplayMemory?
+  ) async throws(SwarmError) -> Swarm {
     let journal = try await journal(of: name, in: store, createIfMissing: createIfMissing)
     let load: @Sendable () async throws(SwarmError) -> Swarm = { () throws(SwarmError) in
-      try await Swarm.load(name, from: journal, in: store, options: options)
+      try await Swarm.load(name, from: journal, in: store, options: options, memory: memory)
     }
     guard !journal.isReadOnly, let open = (store as? any SwarmSharingStore)?.openSwarms else { return try await load() }
     return try await open.swarm(of: journal.epoch, options: options, otherwise: load)
@@ -110,13 +116,13 @@ public actor Swarm {
   }
 
   private static func load(
-    _ name: SwarmName, from journal: any Journal, in store: any JournalStore, options: SwarmOptions
+    _ name: SwarmName, from journal: any Journal, in store: any JournalStore, options: SwarmOptions, memory: ReplayMemory?
   ) async throws(SwarmError) -> Swarm {
     var options = options
     options.entryRefusal = { [journal] in journal.refusal(ofBytes: $0) }
     let indexes = options.historyIndexes ?? store as? any HistoryIndexStore
     options.historyIndexer = indexes.map { HistoryIndexer($0.historyIndex(of: name), isReadOnly: journal.isReadOnly) }
-    let swarm = Swarm(try await SwarmMachine(name, from: journal, options: options), journal)
+    let swarm = Swarm(try await SwarmMachine(name, from: journal, options: options, memory: memory), journal)
     try await swarm.begin()
     return swarm
   }
@@ -174,7 +180,7 @@ public actor Swarm {
   }
 
   /// Closes the swarm for every caller that has opened it.
-  package func shutDown() async throws(SwarmError) {
+  package func shutDown(savesCheckpoint: Bool = true) async throws(SwarmError) {
     openCount = 0
     step { if $0.stopped == nil { $0.stopped = .closed } }
     await writing.over()
@@ -184,7 +190,7 @@ public actor Swarm {
     await coordinator.close()
     await elsewhere?.close()
     let saved: Result<Void, SwarmError>
-    do throws(SwarmError) { saved = .success(try await saveCheckpoint()) } catch { saved = .failure(error) }
+    do throws(SwarmError) { saved = .success(savesCheckpoint ? try await saveCheckpoint() : ()) } catch { saved = .failure(error) }
     await options.historyIndexer?.flush()
     step { $0.closeCaches() }
     // Trimming resumes after the next open, which may be too late for a time limit.

@@ -70,6 +70,9 @@ public struct SwarmOptions: Sendable {
   /// With at most so many names, the swarm forgets no agents, because that needs a look at every key.
   package var fewAgents = 64
   package var growthLimits: GrowthLimits?
+  /// Set by a hub that has a memory limit.
+  package var memory: MemoryAccount?
+  package var cacheBudget = CacheBudget.shared
   /// The monotonic time since which clients can connect, if that was before the swarm was opened.
   package var servedSince: Int64?
   /// Why the journal will never take an entry of so many bytes.

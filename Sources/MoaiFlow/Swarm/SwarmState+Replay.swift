@@ -8,7 +8,8 @@ extension SwarmState {
   /// Applies the journal's entries after the state's revision, up to `limit` or to the end.
   ///
   /// - Throws: `.corrupt` naming the first entry that is damaged or cannot be decoded.
-  mutating func replay(_ journal: any Journal, upTo limit: Revision = .max) async throws(SwarmError) {
+  mutating func replay(_ journal: any Journal, upTo limit: Revision = .max, memory: ReplayMemory? = nil) async throws(SwarmError) {
+    let journal = ReplayableJournal(entries: journal, memory: memory)
     while revision < limit {
       let page = try await journal.page(after: revision, upTo: limit)
       if page.isEmpty { return }
@@ -21,19 +22,6 @@ extension SwarmState {
     apply(
       try stored.entry(after: revision), revision: stored.revision, appendedAt: stored.appendedAt,
       payloadHash: stored.payload.stableHash)
-  }
-}
-
-extension Journal {
-  /// The next page of a replay, up to revision `limit`. It is empty at the end.
-  func page(after revision: Revision, upTo limit: Revision = .max) async throws(SwarmError) -> [JournalEntry] {
-    do {
-      return try await read(
-        after: revision, entryLimit: Int(min(Int64(SwarmState.pageEntries), limit - revision)),
-        byteLimit: SwarmState.pageBytes)
-    } catch {
-      throw SwarmError(error)
-    }
   }
 }
 

@@ -24,6 +24,9 @@ struct RecordPass: Sendable {
     }
   }
 
+  /// A page ends with the part that takes it past this size.
+  private static let pageBytes = 1 << 20
+
   /// The newest run last.
   private var readers: [Reader]
   /// Of each run that has more. There may be hundreds.
@@ -48,14 +51,17 @@ struct RecordPass: Sendable {
     }
     let limit = max(1, limit)
     var records: [CheckpointRecord] = []
-    while records.count < limit, let first = fronts.popMin() {
+    var bytes = 0
+    while records.count < limit, bytes < Self.pageBytes, let first = fronts.popMin() {
       // What older runs say of the same record counts no more.
       while let other = fronts.min, other.position == first.position {
         fronts.removeMin()
         readers[other.run].index += 1
         try await goOn(in: other.run)
       }
+      let start = records.count
       take(from: first.run, until: fronts.min?.position, after: after, limit: limit, into: &records)
+      bytes += records[start...].reduce(0) { $0 + $1.bytes.count }
       try await goOn(in: first.run)
     }
     return records

@@ -8,35 +8,33 @@ import Synchronization
 /// The first 64 KiB of each body are free, so that unfinished large uploads cannot keep ordinary requests out.
 final class BodyBudget: Sendable {
   static let freeBytes = 64 << 10
-  /// The memory that parsing, merging and storing a body take at their peak, for each of its bytes.
-  private static let workFactor = 20
-  /// The same for a body that is one long string. A write of 8 MB was measured at 11.
-  private static let stringFactor = 12
+  /// The memory that parsing, merging and storing a body take at their peak, for each of its bytes. A string of 8 MB was
+  /// measured at 11.
+  private static let byteFactor = 12
   /// The further memory for each value in a container, and for each line of a text.
   private static let partBytes = 100
-  /// Larger work has its own queue, so that it does not hold up ordinary documents.
-  private static let largeWork = workFactor << 20
+  /// Under a memory limit, bodies from this size reserve memory.
+  private static let reservingBytes = 2 << 10
+  /// Larger bodies have their own queue, so that they do not hold up ordinary documents.
+  private static let largeBody = 1 << 20
+  /// A lane works on this fraction of the bytes that the hub may receive at once.
+  private static let laneDivisor = 20
 
   private let limit: Int
   private let used = Atomic(0)
   private let ordinaryLane: WeightedSemaphore
   private let largeLane: WeightedSemaphore
 
-  init(_ configuration: HubConfiguration, memory: MemoryLimit?) {
-    let share = (memory?.bytes ?? .max) / 12
+  init(_ configuration: HubConfiguration, memoryBytes: Int?) {
+    let share = (memoryBytes ?? .max) / 12
     limit = max(min(configuration.bufferedBodyBytes, share), configuration.valueBodyBytes)
-    ordinaryLane = WeightedSemaphore(capacity: limit)
-    largeLane = WeightedSemaphore(capacity: limit)
+    ordinaryLane = WeightedSemaphore(capacity: limit / Self.laneDivisor)
+    largeLane = WeightedSemaphore(capacity: limit / Self.laneDivisor)
   }
 
   /// The estimated memory for handling a body, or 0 for a small one.
-  ///
-  /// A limit that the user did not give the hub must refuse as little as possible, so the body's shape counts there.
-  static func workingBytes(of body: ByteBuffer, under limit: MemoryLimit?) -> Int {
-    guard body.readableBytes > freeBytes else { return 0 }
-    let most = body.readableBytes * workFactor
-    guard let limit, limit.source != .configuration else { return most }
-    return min(most, body.readableBytes * stringFactor + partBytes * partCount(of: body))
+  static func workingBytes(of body: ByteBuffer) -> Int {
+    body.readableBytes > reservingBytes ? body.readableBytes * byteFactor + partBytes * partCount(of: body) : 0
   }
 
   /// The commas and opening brackets outside the strings of a JSON text, and the escapes inside them.
@@ -60,7 +58,10 @@ final class BodyBudget: Sendable {
     }
   }
 
-  func lane(for workingBytes: Int) -> WeightedSemaphore { workingBytes > Self.largeWork ? largeLane : ordinaryLane }
+  /// The queue that bounds the work on bodies of this size. Nil for a small body.
+  func lane(for bytes: Int) -> WeightedSemaphore? {
+    bytes > Self.largeBody ? largeLane : bytes > Self.freeBytes ? ordinaryLane : nil
+  }
 
   /// One request's share of the budget. The request must call ``release()`` when it is done with its body.
   struct Share {

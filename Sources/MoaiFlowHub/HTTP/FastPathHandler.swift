@@ -255,11 +255,13 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
     hub.fastPathWorkers.submit {
       let response = await hub.respondBuffered(request, by: route, segments, body)
       measurement.answered(hub.meters.of(route.path, head.method.rawValue, response.status))
-      let bytes = response.bytes(isLast: head.isLast)
+      let (bytes, memory) = (response.bytes(isLast: head.isLast), response.memory)
+      memory?.didEncode()
       loop.execute {
         // The request is counted before the client can see its response.
         measurement.end()
         handler.value.send(bytes, isLast: head.isLast)
+        memory?.didWrite()
       }
     }
   }
@@ -279,7 +281,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
 
 extension ChannelHandlerContext {
   /// The bytes that have not been written to the socket yet.
-  fileprivate var unsentBytes: Int { (try? channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 }
+  var unsentBytes: Int { (try? channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 }
 }
 
 extension ByteBuffer {

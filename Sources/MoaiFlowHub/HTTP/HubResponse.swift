@@ -18,6 +18,8 @@ struct HubResponse: Sendable {
   var status: HTTPResponse.Status = .ok
   var headers: HTTPFields = [:]
   var body: Body
+  /// The reservation for a large body.
+  var memory: Outbox.Parcel?
 
   @inline(never)  // Keeps the caller's async frame small.
   static func json(_ value: StateValue, status: HTTPResponse.Status = .ok, entityTag: String? = nil) -> HubResponse {
@@ -29,7 +31,7 @@ struct HubResponse: Sendable {
   /// Serializes the body. Returns nil for a stream or a file.
   @inline(never)  // Keeps the caller's async frame small.
   func whole() -> BufferedResponse? {
-    var whole = BufferedResponse(status: status, headers: headers)
+    var whole = BufferedResponse(status: status, headers: headers, memory: memory)
     switch body {
     case .json(let value):
       whole.headers.append(HTTPField(name: .contentType, value: "application/json"))
@@ -71,9 +73,19 @@ struct BufferedResponse: Sendable {
   var status: HTTPResponse.Status
   var headers: HTTPFields
   var body: ByteBuffer?
+  var memory: Outbox.Parcel?
 
   var response: Response {
-    Response(status: status, headers: headers, body: body.map { .init(byteBuffer: $0) } ?? .init())
+    guard let body, let memory else {
+      return Response(status: status, headers: headers, body: body.map { .init(byteBuffer: $0) } ?? .init())
+    }
+    memory.didEncode()
+    let reserved = ResponseBody(contentLength: body.readableBytes) { writer in
+      try await writer.write(body)
+      memory.didWrite()
+      try await writer.finish(nil)
+    }
+    return Response(status: status, headers: headers, body: reserved)
   }
 }
 

@@ -48,7 +48,7 @@ extension Route {
       "version": ["type": "integer", "minimum": 1, "maximum": 2],
       "max_bytes": ["type": "integer", "minimum": 1, "maximum": .int(16 << 20)],
       "at": reference, "at_least": reference, "base": reference, "before": reference, "if_revision": reference,
-      "dead": flag, "even_if_unknown": flag, "open": flag, "origins": flag, "persistent": flag, "text_steps": flag,
+      "dead": flag, "even_if_unknown": flag, "open": flag, "origins": flag, "persistent": flag, "revoke_tokens": flag, "text_steps": flag,
       "as": word(ChangeForm.allCases.map(\.rawValue)), "include": word(["value"]),
       "kind": word(LogFilter.Kind.allCases.map(\.rawValue)), "messages": flag,
       "offset": ["type": "integer", "minimum": 0],

@@ -13,6 +13,15 @@ package enum FreeMemory {
     _ = unsafeBitCast(symbol, to: (@convention(c) (Int) -> Int32).self)(0)
   }
 
+  /// Makes all later threads allocate from one heap.
+  ///
+  /// A resource limit counts the free parts of each heap, although other threads cannot use them.
+  static func shareOneHeap() {
+    guard let symbol = dlsym(dlopen(nil, RTLD_LAZY), "mallopt") else { return }
+    let arenaLimit: Int32 = -8  // M_ARENA_MAX
+    _ = unsafeBitCast(symbol, to: (@convention(c) (Int32, Int32) -> Int32).self)(arenaLimit, 1)
+  }
+
   /// Runs until the task is cancelled.
   package static func releasePeriodically() async {
     while (try? await Task.sleep(for: interval)) != nil { release() }

@@ -12,50 +12,68 @@ extension HubContext {
     // The route reports the error if the name is invalid, or if the caller may not use the swarm.
     let swarmInPath = segments["swarm"].flatMap { PercentEncoding.decode($0) }.flatMap { try? SwarmName($0) }
     let name = (swarmInPath ?? mcpSwarmName(of: request, caller, route)).flatMap { caller.sees($0) ? $0 : nil }
-    let pin = name.map { swarms.pins.pin($0) }
-    defer { withExtendedLifetime(pin) {} }
-    // An agent's read counts as a heartbeat only in an open swarm.
-    if let name, route.method == .get, caller.token?.agent != nil, contact?.isCurrent ?? true {
-      _ = try? await swarms.swarm(name)
-    }
-    let cost = BodyBudget.workingBytes(of: body, under: swarms.memory?.limit)
-    if cost > 0 { try await admitWork(of: cost) }
-    defer { if cost > 0 { finishWork(of: cost) } }
-    if let memory = swarms.memory, route.method != .get, memory.growthRefusal != nil { await swarms.freeMemory() }
-    var response = try await answer(
-      request, of: caller, by: route, segments, body, parsedSwarm: swarmInPath, tooLong: tooLong)
-    switch response.body {
-    case .stream(let stream):
-      response.body = .stream(
-        ResponseBody { writer in
-          defer { pin?.release() }
-          try await stream.write(writer)
-        })
-    case .json(let value):
-      // Large responses wait in memory for slow readers.
-      if let memory = swarms.memory, route.method == .get, memory.used > memory.limit.growthCeiling,
-        case let size = value.encodedSize, size > BodyBudget.freeBytes,
-        memory.used + 4 * size > memory.limit.workCeiling
-      {
-        throw memory.refusal
+    let lane = bodies.lane(for: body.readableBytes)
+    try await lane?.enter(body.readableBytes)
+    var response: HubResponse
+    do {
+      defer { lane?.leave(body.readableBytes) }
+      // A request that waits must not pin its swarm yet, because closing it may be the only way to make room.
+      let work = swarms.memory == nil ? nil : try await admitWork(on: body, by: route, in: name)
+      defer { work?.release() }
+      let pin = name.map { swarms.pins.pin($0) }
+      defer { withExtendedLifetime(pin) {} }
+      // An agent's read counts as a heartbeat only in an open swarm.
+      if let name, route.method == .get, caller.token?.agent != nil, contact?.isCurrent ?? true {
+        _ = try? await swarms.swarm(name)
       }
-    case .text, .file, .none: break
+      response = try await answer(
+        request, of: caller, by: route, segments, body, parsedSwarm: swarmInPath, tooLong: tooLong)
+      if case .stream(let stream) = response.body {
+        response.body = .stream(
+          ResponseBody { writer in
+            defer { pin?.release() }
+            try await stream.write(writer)
+          })
+      }
+    }
+    if swarms.memory != nil, case .json(let value) = response.body {
+      response.memory = try await reserveOutput(for: value, of: route, Outbox(self, name, request.channel))
     }
     return response
   }
 
   @inline(never)  // Keeps the caller's async frame small.
-  private func admitWork(of cost: Int) async throws(SwarmError) {
-    try await bodies.lane(for: cost).enter(cost)
-    do { try await swarms.reserveMemory(cost) } catch {
-      bodies.lane(for: cost).leave(cost)
-      throw error
+  private func admitWork(on body: ByteBuffer, by route: Route, in swarm: SwarmName?) async throws(SwarmError)
+    -> MemoryAccount.Reservation?
+  {
+    guard let memory = swarms.memory else { return nil }
+    if route.method != .get, memory.isFull { await makeRoomForGrowth(of: swarm, memory) }
+    guard case let bytes = BodyBudget.workingBytes(of: body), bytes > 0 else { return nil }
+    if let swarm { swarms.pins.touch(swarm) }
+    let reservation = memory.account.reservation(for: .work, of: swarm)
+    try await reservation.reserve(MemoryNeed(bytes))
+    return reservation
+  }
+
+  /// Frees caches and idle swarms. If that is not enough, it waits until the ``SendMonitor`` has ended lagging streams.
+  private func makeRoomForGrowth(of swarm: SwarmName?, _ memory: HubMemory) async {
+    if let swarm { swarms.pins.touch(swarm) }
+    await swarms.sweep()
+    for _ in 0..<SendMonitor.pressedChecks + 2 {
+      guard memory.isFull, memory.laggingStreams.load(ordering: .relaxed) > 0 else { return }
+      try? await Task.sleep(for: .nanoseconds(SendMonitor.interval.nanoseconds))
+      await swarms.sweep()
     }
   }
 
-  private func finishWork(of cost: Int) {
-    swarms.memory?.release(cost)
-    bodies.lane(for: cost).leave(cost)
+  @inline(never)  // Keeps the caller's async frame small.
+  private func reserveOutput(for value: StateValue, of route: Route, _ outbox: Outbox) async throws(SwarmError)
+    -> Outbox.Parcel?
+  {
+    do { return try await outbox.reserve(for: value) } catch {
+      guard route.method != .get, route.permission != .read else { throw error }
+      throw .outcomeUnknown("the hub has handled the request, but cannot send its large response: \(error)")
+    }
   }
 
   /// Nil for a route other than MCP's.

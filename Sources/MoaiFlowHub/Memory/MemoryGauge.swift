@@ -1,56 +1,52 @@
 import MoaiFlow
 import Synchronization
 
-/// Compares the process's measured memory, and what admitted work will add to it, with a limit.
-final class MemoryGauge: Sendable {
+/// Compares the process's measured memory with its limits.
+final class MemoryGauge: MemoryAccount.Gauge {
   private static let sampleLifetime = Duration.milliseconds(10)
 
-  let limit: MemoryLimit
-  private let sample = Mutex((bytes: 0, expires: ContinuousClock.now))
-  private let promised = Atomic(0)
+  let limits: [MemoryLimit]
+  /// The lowest limit.
+  let capacity: Int
+  private let sample = Mutex((memory: SystemResources.Memory(), expires: ContinuousClock.now))
 
-  init(_ limit: MemoryLimit) { self.limit = limit }
+  /// Nil without a limit.
+  init?(_ limits: [MemoryLimit]) {
+    guard let lowest = limits.map(\.bytes).min() else { return nil }
+    (self.limits, capacity) = (limits, lowest)
+  }
 
-  var used: Int {
+  private var memory: SystemResources.Memory {
     sample.withLock { sample in
-      if sample.expires <= .now { sample = (bytes: limit.measureUse(), expires: .now + Self.sampleLifetime) }
-      return sample.bytes
+      if sample.expires <= .now { sample = (SystemResources.memory ?? sample.memory, .now + Self.sampleLifetime) }
+      return sample.memory
     }
   }
 
-  private var remedy: String { limit.source == .configuration ? "a higher --max-memory" : "more memory" }
+  var room: Int { room(below: .work) }
 
-  var refusal: SwarmError {
-    .overLimit(
-      """
-      the hub uses \(used / 1_000_000) of its \(limit.bytes / 1_000_000) MB of memory, which leaves no room for this \
-      request; try again later, delete data, or restart the hub with \(remedy)
-      """)
+  func room(below mark: MemoryLimit.Mark) -> Int {
+    let memory = memory
+    return limits.reduce(.max) { min($0, $1.room(below: mark, memory)) }
   }
 
-  /// Work in progress does not count, because it was admitted and will free most of its memory.
-  var growthRefusal: SwarmError? { used - promised.load(ordering: .relaxed) / 2 > limit.growthCeiling ? refusal : nil }
+  func invalidate() { sample.withLock { $0.expires = .now } }
 
-  /// Whether the hub should free memory before it starts work of this size.
-  func needsRelief(for bytes: Int) -> Bool { used + bytes > limit.reliefMark }
-
-  /// Sets memory aside until ``release(_:)``.
-  func reserve(_ bytes: Int) throws(SwarmError) {
-    guard used + promised.add(bytes, ordering: .relaxed).newValue > limit.workCeiling else { return }
-    release(bytes)
-    guard bytes > limit.bytes / 2 else { throw refusal }
-    throw .overLimit(
+  func refusal(of bytes: Int) -> SwarmError {
+    let memory = memory
+    let limit = limits.min { $0.room(below: .growth, memory) < $1.room(below: .growth, memory) } ?? limits[0]
+    let remedy = limit.source == .configuration ? "a higher --max-memory" : "more memory"
+    guard bytes <= capacity / 2 else {
+      return .overLimit(
+        """
+        this request needs about \(bytes / 1_000_000) of the hub's \(limit.bytes / 1_000_000) MB of memory; use less \
+        data at once, or restart the hub with \(remedy)
+        """)
+    }
+    return .overLimit(
       """
-      this request needs about \(bytes / 1_000_000) of the hub's \(limit.bytes / 1_000_000) MB of memory; use less \
-      data at once, or restart the hub with \(remedy)
+      the hub uses \(limit.use(of: memory) / 1_000_000) of its \(limit.bytes / 1_000_000) MB of memory, which leaves no \
+      room for this request; try again later, delete data, or restart the hub with \(remedy)
       """)
-  }
-
-  func release(_ bytes: Int) { promised.subtract(bytes, ordering: .relaxed) }
-
-  /// Returns free memory to the system, so that the next measurement leaves it out.
-  func trim() {
-    FreeMemory.release()
-    sample.withLock { $0.expires = .now }
   }
 }

@@ -1,6 +1,6 @@
 import Foundation
 
-/// The most memory that a hub's process may use.
+/// One limit on the memory of a hub's process.
 struct MemoryLimit: Sendable {
   enum Source: Sendable {
     /// ``HubConfiguration/memoryBytes``
@@ -8,6 +8,20 @@ struct MemoryLimit: Sendable {
     case controlGroup
     /// `RLIMIT_DATA`, which also counts reserved memory, such as the stacks of threads.
     case dataSegment
+    /// `RLIMIT_AS`
+    case addressSpace
+  }
+
+  /// A share of a limit at which the hub changes its behaviour.
+  enum Mark {
+    /// Above it, the hub drops caches and closes idle swarms.
+    case relief
+    /// Above it, writes cannot add data.
+    case growth
+    /// The same for small swarms, which must keep working while large ones fill the memory.
+    case smallGrowth
+    /// The hub starts no work that would take it above this.
+    case work
   }
 
   static let smallest = 256_000_000
@@ -15,42 +29,62 @@ struct MemoryLimit: Sendable {
   let bytes: Int
   let source: Source
 
-  /// Above this, writes cannot add data. The system's limits leave less room, so that they refuse as late as possible.
-  var growthCeiling: Int { bytes / 100 * (source == .configuration ? 75 : 88) }
-  /// Above this, the hub drops caches and closes idle swarms.
-  var reliefMark: Int { growthCeiling / 5 * 4 }
-  /// The hub starts no work that would take it above this.
-  var workCeiling: Int { bytes / 100 * 92 }
+  /// The bytes that are left below a mark. The system's limits have higher marks, so that they refuse as late as possible.
+  func room(below mark: Mark, _ memory: SystemResources.Memory) -> Int {
+    let percent =
+      switch mark {
+      case .relief: source == .configuration ? 60 : 70
+      case .growth: source == .configuration ? 75 : 86
+      case .smallGrowth: 90
+      case .work: 92
+      }
+    return bytes / 100 * percent - use(of: memory)
+  }
 
-  /// The part of the limit that the process uses now.
-  func measureUse() -> Int {
-    guard let memory = SystemResources.memory else { return 0 }
-    guard source != .configuration else { return memory.resident }
-    // The reserved size stays after memory is freed, so it cannot count in full.
-    return source == .dataSegment ? min(memory.reserved, memory.anonymous + bytes / 3) : memory.anonymous
+  func use(of memory: SystemResources.Memory) -> Int {
+    // The reserved size stays after memory is freed, and is used again, so it cannot count in full.
+    let data = min(memory.reserved, memory.anonymous + bytes / 3)
+    return switch source {
+    case .configuration: memory.resident
+    case .controlGroup: memory.anonymous
+    case .dataSegment: data
+    case .addressSpace: memory.addressSpace - memory.reserved + data
+    }
   }
 }
 
 extension MemoryLimit {
-  /// The configured limit, or else the lowest limit at which Linux would end the process.
-  init?(_ configuration: HubConfiguration) {
-    let limits =
-      configuration.memoryBytes.map { [Self(bytes: $0, source: .configuration)] }
-      ?? (configuration.ownsProcess ? Self.ofSystem(reading: SystemResources.text(of:)) : [])
-    guard let lowest = limits.min(by: { $0.bytes < $1.bytes }) else { return nil }
-    self = lowest
+  /// The configured limit, and those at which Linux would end the process.
+  static func all(_ configuration: HubConfiguration) -> [MemoryLimit] {
+    let own = configuration.memoryBytes.map { [Self(bytes: $0, source: .configuration)] } ?? []
+    return own + (configuration.ownsProcess ? ofSystem(reading: SystemResources.text(of:)) : [])
   }
 
   static func ofSystem(reading text: (_ path: String) -> String?) -> [MemoryLimit] {
-    func field(after prefix: String = "", in path: String) -> Substring? {
-      text(path)?.split(separator: "\n").first { $0.hasPrefix(prefix) }?.dropFirst(prefix.count).split(separator: " ")
-        .first
+    func lines(of path: String) -> [Substring] { text(path)?.split(separator: "\n") ?? [] }
+    func resourceLimit(_ name: String) -> Int? {
+      lines(of: "/proc/self/limits").first { $0.hasPrefix(name) }?.dropFirst(name.count).split(separator: " ").first
+        .flatMap { Int($0) }
     }
-    let group = field(after: "0::", in: "/proc/self/cgroup") ?? ""
-    let fields: [(Substring?, Source)] = [
-      (field(after: "Max data size", in: "/proc/self/limits"), .dataSegment),
-      (field(in: "/sys/fs/cgroup\(group)/memory.max"), .controlGroup),
+    // Version 1 of cgroups has a huge number for no limit.
+    let groups = lines(of: "/proc/self/cgroup").flatMap(limitFiles)
+      .compactMap { lines(of: $0).first.flatMap { Int($0) } }.filter { $0 < 1 << 60 }
+    let limits: [(Int?, Source)] = [
+      (resourceLimit("Max data size"), .dataSegment), (resourceLimit("Max address space"), .addressSpace),
+      (groups.min(), .controlGroup),
     ]
-    return fields.compactMap { field, source in field.flatMap { Int($0) }.map { Self(bytes: $0, source: source) } }
+    return limits.compactMap { bytes, source in bytes.map { Self(bytes: $0, source: source) } }
+  }
+
+  /// The files with the limits of a cgroup and of all that enclose it.
+  ///
+  /// - Parameter membership: a line of `/proc/self/cgroup`.
+  private static func limitFiles(of membership: Substring) -> [String] {
+    let fields = membership.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
+    guard fields.count == 3, fields[1].isEmpty || fields[1].split(separator: ",").contains("memory") else { return [] }
+    let (root, file) =
+      fields[1].isEmpty ? ("/sys/fs/cgroup", "memory.max") : ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
+    let path = fields[2].split(separator: "/").map(String.init)
+    return (0...path.count).map { ([root] + path.prefix($0) + [file]).joined(separator: "/") }
   }
 }

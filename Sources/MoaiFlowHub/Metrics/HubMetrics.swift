@@ -18,8 +18,12 @@ extension HubContext {
     if let bytes = SystemResources.memory?.resident {
       text.add(Series("process_resident_memory_bytes", []), .gauge, Double(bytes))
     }
+    if let account = swarms.memory?.account {
+      text.add(Series("moai_flow_memory_reserved_bytes", []), .gauge, Double(account.reservedBytes))
+    }
     let report = await swarms.report()
-    text.add(Series("moai_flow_swarms_open", []), .gauge, Double(await swarms.running.count))
+    let running = await swarms.running
+    text.add(Series("moai_flow_swarms_open", []), .gauge, Double(running.count))
     text.add(Series("moai_flow_swarms_failed", []), .gauge, Double(report.failed.count))
     let hints = report.working.filter { caller.sees($0.status.name) }.map { ("\($0.status.name)", $0) }
     for (name, labels, value) in HubContext.consensusCounters {
@@ -34,6 +38,10 @@ extension HubContext {
     }
     for (name, value) in HubContext.loadGauges {
       for (swarm, hint) in hints { text.add(Series(name, [("swarm", swarm)]), .gauge, Double(value(hint))) }
+    }
+    for (swarm, hint) in hints {
+      let bytes = swarms.open(hint.status.name)?.volatileMemory.bytes ?? 0
+      text.add(Series("moai_flow_volatile_bytes", [("swarm", swarm)]), .gauge, Double(bytes))
     }
     for (name, value) in HubContext.swarmGauges {
       for (swarm, hint) in hints { text.add(Series(name, [("swarm", swarm)]), .gauge, Double(value(hint.status))) }
@@ -53,7 +61,8 @@ extension HubContext {
     ("moai_flow_agents_failed", { $0.failedAgents }),
     ("moai_flow_copies", { $0.copies }),
     ("moai_flow_conflicts_open", { $0.openConflicts }),
-    ("moai_flow_swarm_bytes", { $0.bytes }),
+    ("moai_flow_swarm_bytes", { $0.size.data }),
+    ("moai_flow_swarm_memory_bytes", { $0.size.memory ?? $0.size.data }),
   ]
 
   private static let swarmGauges: [(String, @Sendable (SwarmStatus) -> Int64)] = [

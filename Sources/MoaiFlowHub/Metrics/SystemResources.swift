@@ -2,13 +2,22 @@ import Foundation
 
 /// The hub's memory use and free disk space.
 enum SystemResources {
-  /// The bytes that the process occupies, the part of them that no file backs, and its private writable address space.
+  /// In bytes.
+  struct Memory: Sendable {
+    var resident = 0
+    /// The resident part that no file backs.
+    var anonymous = 0
+    /// The private writable address space.
+    var reserved = 0
+    var addressSpace = 0
+  }
+
   /// Nil on systems other than Linux.
-  static var memory: (resident: Int, anonymous: Int, reserved: Int)? {
-    let pages = text(of: "/proc/self/statm")?.split(separator: " ").compactMap { Int($0) } ?? []
-    guard pages.count > 5 else { return nil }
+  static var memory: Memory? {
     let size = sysconf(Int32(_SC_PAGESIZE))
-    return (resident: pages[1] * size, anonymous: (pages[1] - pages[2]) * size, reserved: pages[5] * size)
+    let bytes = text(of: "/proc/self/statm")?.split(separator: " ").compactMap { Int($0) }.map { $0 * size } ?? []
+    guard bytes.count > 5 else { return nil }
+    return Memory(resident: bytes[1], anonymous: bytes[1] - bytes[2], reserved: bytes[5], addressSpace: bytes[0])
   }
 
   static func text(of path: String) -> String? {

@@ -35,11 +35,12 @@ extension Route {
     var reader = try await hub.log(
       of: swarm, since: try request.query.reference("since"), filter: try await request.logFilter(for: swarm))
     var (page, scanned) = (LogPage(), 0)
-    var rebuiltBytes = 0
-    while page.entries.count < limit, scanned < scanLimit, rebuiltBytes <= LogPage.rebuiltByteLimit,
+    var bytes = 0
+    while page.entries.count < limit, scanned < scanLimit, bytes <= LogPage.rebuiltByteLimit,
       let (item, isSelected) = try await reader.next()
     {
-      rebuiltBytes += item.rebuiltBytes
+      // Only a limited hub shortens pages of large entries, because a client may expect a full page.
+      bytes += item.rebuiltBytes + (isSelected && reader.memory != nil ? reader.entryBytes : 0)
       if isSelected { page.entries.append(item) }
       (page.next, scanned) = (item.revision, scanned + 1)
     }
@@ -88,6 +89,6 @@ extension HubContext {
     }
     // Another hub may be ahead of this one.
     if let revision { try await swarm.requirePast(Cursor(epoch: swarm.epoch, revision: revision)) }
-    return try await LogReader(try await swarms.journal(of: swarm.name), after: revision, filter: filter)
+    return try await LogReader(try await swarms.journal(of: swarm.name), after: revision, filter: filter, memory: await swarm.replayMemory())
   }
 }

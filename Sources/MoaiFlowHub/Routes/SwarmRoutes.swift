@@ -54,7 +54,7 @@ extension Route {
           return try await hub.swarms.obtain(name, key: key) { swarm, isNew in
             let status: HTTPResponse.Status = isNew ? .created : .ok
             guard let settings else { return .json(try await swarm.description(at: hub, for: request), status: status) }
-            let body = Request.Body.settings(hub.swarms.bounded(settings))
+            let body = Request.Body.settings(hub.swarms.loader.bounded(settings))
             let aftermath = try await swarm.performAndLook(
               Request(author: author.agent, via: author.via, id: id, form: request.form, body: body))
             _ = try aftermath.outcome.applied()
@@ -90,14 +90,25 @@ extension Route {
       return .json(try await swarm.description(at: hub, for: request))
     },
     Route(
-      .delete, swarm, "Delete a swarm with all its history", needs: .administer, query: ["agent_id"],
-      answers: [.flag("deleted").required]
+      .delete, swarm, "Delete a swarm with all its history, and list or revoke the stored tokens that name it",
+      needs: .administer, query: ["agent_id", "revoke_tokens"],
+      answers: [.flag("deleted").required] + SwarmDeletion.form.answered
     ) {
       request, hub in
       _ = try request.authorOrOperator()
-      try await hub.swarms.delete(
-        try request.swarmInPath(), key: try request.idempotencyKey())
-      return .json(["deleted": true])
+      let (name, key) = (try request.swarmInPath(), try request.idempotencyKey())
+      let tokens = { (hub.access.tokens ?? []).filter { $0.swarm == name }.map(\.id) }
+      var revoked: [TokenID] = []
+      // Revoking comes first, because a retry after a crash would not find the swarm.
+      if try request.query.flag("revoke_tokens") == true, await !hub.swarms.hasDeleted(name, key: key),
+        try await hub.swarms.exists(name)
+      {
+        for id in tokens() where try await hub.access.revoke(id) { revoked.append(id) }
+      }
+      defer { if !revoked.isEmpty { hub.endRevoked() } }
+      try await hub.swarms.delete(name, key: key)
+      let deletion = SwarmDeletion(tokens: tokens().map(\.description), revokedTokens: revoked.map(\.description))
+      return .json(.object((SwarmDeletion.form.json(of: deletion).objectValue ?? .empty).setting("deleted", to: true)))
     },
   ]
 }

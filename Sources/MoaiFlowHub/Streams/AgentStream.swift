@@ -17,6 +17,7 @@ struct AgentStream: Sendable {
   private let mailbox = Mailbox<ByteBuffer>(capacity: AgentStream.capacity)
   private let hub: HubContext
   private let caller: Caller
+  private let outbox: Outbox
 
   static func open(for request: HubRequest, _ hub: HubContext) async throws -> HubResponse {
     let agent = try request.name("agent") { text throws(NameError) in try AgentID(text) }
@@ -36,16 +37,8 @@ struct AgentStream: Sendable {
     let swarm = try await hub.swarm(of: request)
     if let since { try await swarm.requirePast(since) }
     let stream = AgentStream(
-      swarm: swarm, agent: agent, since: since, hub: hub, caller: request.caller)
+      swarm: swarm, agent: agent, since: since, hub: hub, caller: request.caller, outbox: Outbox(hub, swarm.name, request.channel))
     return HubResponse(body: .stream(ResponseBody { writer in try await stream.write(to: &writer) }))
-  }
-
-  private init(swarm: Swarm, agent: AgentID, since: Cursor?, hub: HubContext, caller: Caller) {
-    self.swarm = swarm
-    self.agent = agent
-    self.since = since
-    self.hub = hub
-    self.caller = caller
   }
 
   private func write(to writer: inout any ResponseBodyWriter) async throws {
@@ -113,7 +106,9 @@ struct AgentStream: Sendable {
   private func follow(_ number: Int, _ writer: inout any ResponseBodyWriter) async throws -> StreamEnd {
     while true {
       switch await mailbox.take() {
-      case .elements(let events): try await writer.write(contentsOf: events)
+      case .elements(let events):
+        var batch = EventBatch(outbox)
+        try await batch.write(events, to: &writer)
       case .poked: try await writer.write(ServerSentEvent.comment)
       case .overflowed: return .overflow
       case .ended:

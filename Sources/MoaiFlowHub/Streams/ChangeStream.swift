@@ -14,6 +14,7 @@ struct ChangeStream: Sendable {
   private let filter: KeyFilter
   private let hub: HubContext
   private let caller: Caller
+  private let outbox: Outbox
 
   /// Opens a stream; `Last-Event-ID` wins over `since`.
   ///
@@ -35,7 +36,7 @@ struct ChangeStream: Sendable {
     // Nobody would read what waits for a HEAD.
     if request.method == .head { return HubResponse(body: .stream(ResponseBody { try await $0.finish(nil) })) }
     let first = try await swarm.attach(at: start, matching: filter)
-    let stream = ChangeStream(swarm: swarm, start: start, filter: filter, hub: hub, caller: request.caller)
+    let stream = ChangeStream(swarm: swarm, start: start, filter: filter, hub: hub, caller: request.caller, outbox: Outbox(hub, swarm.name, request.channel))
     return HubResponse(
       body: .stream(ResponseBody { writer in try await stream.write(first, to: &writer) }))
   }
@@ -45,7 +46,7 @@ struct ChangeStream: Sendable {
     var attached = first
     var place = attached.cursor
     while true {
-      for batch in attached.batches { try await writer.write(event(of: batch)) }
+      try await write(attached.batches, to: &writer)
       if let cursor = attached.batches.last?.cursor { place = cursor }
       guard let next = attached.next else { break }
       attached = try await swarm.attach(at: .page(next), matching: filter)
@@ -81,13 +82,8 @@ struct ChangeStream: Sendable {
     while true {
       switch await mailbox.take() {
       case .elements(let batches):
-        var events = ByteBuffer()
-        for batch in batches {
-          var event = event(of: batch)
-          if batches.count == 1 { events = event } else { events.writeBuffer(&event) }
-          if let cursor = batch.cursor { place = cursor }
-        }
-        try await writer.write(events)
+        try await write(batches, to: &writer)
+        place = batches.last { $0.cursor != nil }?.cursor ?? place
       case .poked: place = try await say(place, mailbox, &writer)
       case .overflowed: return .overflow
       case .ended(nil): return hub.streams.end(of: number, orElse: hub.swarms.end(of: swarm.name))
@@ -108,8 +104,20 @@ struct ChangeStream: Sendable {
     return now
   }
 
-  private func event(of batch: ChangeBatch) -> ByteBuffer {
-    if let cursor = batch.cursor, batch.agent != nil { return hub.events.event(of: batch, at: cursor, filter) }
-    return ServerSentEvent.buffer(batch.isSnapshot ? "snapshot" : "change", id: batch.cursor, batch.json)
+  private func write(_ batches: [ChangeBatch], to writer: inout any ResponseBodyWriter) async throws {
+    var events = EventBatch(outbox)
+    for batch in batches {
+      let entry = batch.agent == nil ? nil : batch.cursor
+      if let known = entry.flatMap({ hub.events[$0, filter] }) {
+        try await events.add(known, to: &writer)
+        continue
+      }
+      try await events.add(batch.json, to: &writer) { data in
+        let event = ServerSentEvent.buffer(batch.isSnapshot ? "snapshot" : "change", id: batch.cursor, data)
+        if let entry { hub.events.store(event, at: entry, filter) }
+        return event
+      }
+    }
+    try await events.flush(to: &writer)
   }
 }

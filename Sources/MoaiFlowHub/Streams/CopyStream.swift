@@ -6,9 +6,6 @@ import ServiceLifecycle
 
 /// The events of all synchronized copies that one client has in a swarm.
 struct CopyStream: Sendable {
-  /// The bytes of events from which they are written, so that a stalled reader holds little more than one event.
-  private static let writeBytes = 64 << 10
-
   private let id: CopyStreamID
   private let version: CopyProtocolVersion
   private let heartbeat: Duration?
@@ -63,14 +60,12 @@ struct CopyStream: Sendable {
       while true {
         switch await feed.take() {
         case .events(let events):
-          var unsent = ByteBuffer()
+          var batch = EventBatch(Outbox(hub, swarm.name, request.channel))
           for await event in events {
-            unsent.writeImmutableBuffer(buffer(of: event))
-            if unsent.readableBytes >= CopyStream.writeBytes {
-              try await writer.write(exchange(&unsent, with: ByteBuffer()))
-            }
+            let (name, data) = event.json
+            try await batch.add(data, to: &writer) { ServerSentEvent.buffer(name, id: nil, $0) }
           }
-          if unsent.readableBytes > 0 { try await writer.write(unsent) }
+          try await batch.flush(to: &writer)
         case .nothing: try await writer.write(ServerSentEvent.comment)
         case .interrupted: return .overflow
         case .ended: return hub.streams.end(of: number, orElse: hub.swarms.end(of: swarm.name))

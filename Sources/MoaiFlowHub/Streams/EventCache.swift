@@ -9,17 +9,19 @@ final class EventCache: Sendable {
     let epoch: Epoch
     let revision: Revision
     let prefix: String
+
+    init(_ cursor: Cursor, _ filter: KeyFilter) { (epoch, revision, prefix) = (cursor.epoch, cursor.revision, filter.prefix) }
   }
 
   /// A larger cache lets watchers that lag further behind share.
-  private let events = BudgetedCache<Name, ByteBuffer>(generationBytes: 4 << 20, lifetime: .seconds(15))
+  private let events: BudgetedCache<Name, ByteBuffer>
+
+  init(budget: CacheBudget) { events = BudgetedCache(generationBytes: 4 << 20, lifetime: .seconds(15), budget: budget) }
 
   /// The event of an entry for those who watch a prefix.
-  func event(of batch: ChangeBatch, at cursor: Cursor, _ filter: KeyFilter) -> ByteBuffer {
-    let name = Name(epoch: cursor.epoch, revision: cursor.revision, prefix: filter.prefix)
-    if let known = events[name] { return known }
-    let event = ServerSentEvent.buffer("change", id: cursor, batch.json)
-    events.store(event, for: name, bytes: event.capacity)
-    return event
+  subscript(cursor: Cursor, filter: KeyFilter) -> ByteBuffer? { events[Name(cursor, filter)] }
+
+  func store(_ event: ByteBuffer, at cursor: Cursor, _ filter: KeyFilter) {
+    events.store(event, for: Name(cursor, filter), bytes: event.capacity)
   }
 }

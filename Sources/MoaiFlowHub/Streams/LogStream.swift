@@ -11,7 +11,7 @@ struct LogStream: Sendable {
   private static let patience = Duration.seconds(1)
 
   private let swarm: Swarm
-  private let since: RevisionReference?
+  private let outbox: Outbox
   private let hub: HubContext
   private let caller: Caller
 
@@ -28,7 +28,7 @@ struct LogStream: Sendable {
     }
     let swarm = try await hub.swarm(of: request)
     let reader = try await hub.log(of: swarm, since: since, filter: try await request.logFilter(for: swarm))
-    let stream = LogStream(swarm: swarm, since: since, hub: hub, caller: request.caller)
+    let stream = LogStream(swarm: swarm, outbox: Outbox(hub, swarm.name, request.channel), hub: hub, caller: request.caller)
     return HubResponse(body: .stream(ResponseBody { writer in try await stream.write(reader, to: &writer) }))
   }
 
@@ -40,18 +40,19 @@ struct LogStream: Sendable {
       return try await writer.finish(nil)
     }
     defer { hub.streams.remove(number) }
-    try await withGracefulShutdownHandler {
+    let end = try await withGracefulShutdownHandler {
       try await follow(reader, flag, &writer)
     } onGracefulShutdown: { [streams = hub.streams] in
       streams.beginEnding()
     }
-    try await writer.write(ServerSentEvent.end(hub.streams.end(of: number, orElse: hub.swarms.end(of: swarm.name))))
+    try await writer.write(ServerSentEvent.end(hub.streams.end(of: number, orElse: end ?? hub.swarms.end(of: swarm.name))))
     try await writer.finish(nil)
   }
 
+  /// - Returns: why the stream ends, if that is its own decision.
   private func follow(
     _ reader: LogReader, _ flag: StreamFlag, _ writer: inout any ResponseBodyWriter
-  ) async throws {
+  ) async throws -> StreamEnd? {
     var reader = reader
     var last: Revision = 0
     var quietSince = ContinuousClock.now
@@ -60,11 +61,18 @@ struct LogStream: Sendable {
         last = item.revision
         guard isSelected || ContinuousClock.now - quietSince >= hub.configuration.heartbeat else { continue }
         let cursor = Cursor(epoch: swarm.epoch, revision: last)
-        try await writer.write(
-          isSelected ? ServerSentEvent.buffer("entry", id: cursor, item.summarized) : ServerSentEvent.comment)
+        var events = EventBatch(outbox)
+        if isSelected {
+          try await events.add(item.summarized, to: &writer) { ServerSentEvent.buffer("entry", id: cursor, $0) }
+        } else {
+          try await events.add(ServerSentEvent.comment, to: &writer)
+        }
+        try await events.flush(to: &writer)
         quietSince = .now
         continue
       }
+      // The reader holds a copy of the swarm for as long as the stream lasts.
+      if reader.memory?.reservation.isInTheWay == true { return .overflow }
       if last == 0 { last = try await swarm.status().revision }
       do {
         let news = Freshness(atLeast: .revision(last + 1), within: LogStream.patience)
@@ -74,9 +82,10 @@ struct LogStream: Sendable {
         try await writer.write(ServerSentEvent.comment)
         quietSince = .now
       } catch is SwarmError {
-        return
+        return nil
       }
     }
+    return nil
   }
 }
 

@@ -80,7 +80,9 @@ struct MessageStream: Sendable {
   private func follow(_ writer: inout any ResponseBodyWriter) async throws {
     while true {
       switch await mailbox.take() {
-      case .elements(let events): try await writer.write(contentsOf: events)
+      case .elements(let events):
+        var batch = EventBatch(Outbox(hub, request.caller.token?.swarm, request.channel))
+        try await batch.write(events, to: &writer)
       case .poked: try await writer.write(ServerSentEvent.comment)
       case .overflowed, .ended: return
       }

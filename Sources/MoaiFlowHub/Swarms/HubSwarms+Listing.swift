@@ -19,7 +19,7 @@ extension HubSwarms {
 
   /// The ends of the journals, except those that are damaged or have no current hint.
   func heads(of names: [SwarmName]) async -> [SwarmName: Cursor] {
-    let hints = (try? await directory?.hints(of: names.filter { places[$0] == nil })) ?? [:]
+    let hints = (try? await directory?.hints(of: names.filter { lifecycle.isClosed($0) })) ?? [:]
     var heads = hints.compactMapValues { $0.isCurrent ? $0.hint.status.cursor : nil }
     for swarm in names.compactMap(open) { heads[swarm.name] = try? await swarm.status().cursor }
     return heads
@@ -28,7 +28,7 @@ extension HubSwarms {
   /// The swarms for `/readyz` and `/metrics`, in ascending order. A large hub reports only the open ones.
   func report() async -> (working: [SwarmHint], failed: [SwarmName]) {
     let swarms = running
-    var hints = closed.hints ?? [:]
+    var hints = reported.hints ?? [:]
     var failed = failed
     for swarm in swarms {
       hints[swarm.name] = await swarm.hint()

@@ -13,8 +13,8 @@ extension HubSwarms {
     let pin = pins.pin(.default)
     defer { pin.release() }
     _ = try? await swarm(.default)
-    guard let names = try? await names(after: nil, limit: ClosedSwarms.reportLimit + 1),
-      names.count <= ClosedSwarms.reportLimit
+    guard let names = try? await names(after: nil, limit: ReportedHints.limit + 1),
+      names.count <= ReportedHints.limit
     else { return }
     if isShared, let directory {
       for stored in (try? await directory.hints(of: names)) ?? [:] { remember(stored.value.hint) }
@@ -25,8 +25,8 @@ extension HubSwarms {
 
   /// Reads all hints. It schedules the swarms that are due soon, and visits those whose hint is missing or outdated.
   func scanIfDue() async {
-    guard options.wallMilliseconds() >= nextScan else { return }
-    let began = options.wallMilliseconds()
+    guard now >= nextScan else { return }
+    let began = now
     var pause = Self.hintInterval.milliseconds
     if let count = try? await scan() {
       // On NATS each swarm costs a few requests.
@@ -38,14 +38,14 @@ extension HubSwarms {
 
   /// - Returns: the number of swarms.
   private func scan() async throws -> Int {
-    let first = try await names(after: nil, limit: ClosedSwarms.reportLimit + 1)
-    closed.report(first.count <= ClosedSwarms.reportLimit ? Set(first) : nil)
+    let first = try await names(after: nil, limit: ReportedHints.limit + 1)
+    reported.report(first.count <= ReportedHints.limit ? Set(first) : nil)
     var page = first
     var count = 0
     while !page.isEmpty, !Task.isCancelled {
-      let unopened = page.filter { places[$0] == nil }
-      let hints = try await directory?.hints(of: unopened) ?? [:]
-      for (name, stored) in hints where end(of: name) != .deleted || isShared { remember(stored.hint) }
+      let unopened = page.filter { lifecycle.isClosed($0) }
+      let hints = try await currentHints(of: unopened)
+      for stored in hints.values { remember(stored.hint) }
       let needsRetention = settings.retention.isBounded
       await visit(
         unopened.filter { hints[$0].map { !$0.isCurrent || needsRetention && !$0.hint.hasRetention } ?? true })
@@ -55,34 +55,44 @@ extension HubSwarms {
     return count
   }
 
-  func wakeDueSwarms() async { await visit(closed.takeDue(at: options.wallMilliseconds())) }
+  /// Reads hints again if a swarm was deleted meanwhile, so that the hub does not report it.
+  private func currentHints(of names: [SwarmName]) async throws -> [SwarmName: StoredHint] {
+    let deletions = reported.deletions
+    let hints = try await directory?.hints(of: names) ?? [:]
+    return deletions == reported.deletions ? hints : try await directory?.hints(of: names) ?? [:]
+  }
+
+  /// Wakes the swarms that are due, and retries those that have failed to open.
+  func tick(at instant: ContinuousClock.Instant = .now) { handle(.tick, at: instant) }
+
+  /// Keeps a long scan, or work that waits for memory, from delaying a hub that stops.
+  func abandonBackgroundWork() {
+    memory?.account.close()
+    handle(.visitsCancelled)
+  }
 
   /// Opens swarms without counting that as a use, so that they close as soon as their work is done.
   private func visit(_ names: [SwarmName]) async {
-    for start in stride(from: 0, to: names.count, by: Self.closingBatch) where !Task.isCancelled {
-      await withDiscardingTaskGroup { group in
-        for name in names[start...].prefix(Self.closingBatch) { group.addTask { await self.visit(name) } }
-      }
-      await closeExpired()
-    }
+    guard !names.isEmpty else { return }
+    await reply { .visitsRequested(names, $0) }
+    await sweep()
   }
 
-  private func visit(_ name: SwarmName) async {
+  func visit(_ name: SwarmName) async {
+    defer { handle(.visited) }
     guard open(name) == nil, await directory?.isServedElsewhere(name) != true else { return }
-    do throws(SwarmError) {
-      try await find(name).tickIfDue(now: options.wallMilliseconds())
-    } catch .overLimit, .busy {
-      closed.wake(name, at: options.wallMilliseconds() + Self.hintInterval.milliseconds)
-    } catch {
-      // `retryFailed` tries again.
-    }
+    // The lifecycle repeats a visit whose swarm does not open.
+    try? await find(name, for: .visit).tickIfDue(now: now)
   }
 
-  /// Keeps a closed swarm's hint. A distant wake time is left to a later scan.
-  func remember(_ hint: SwarmHint) {
-    closed.remember(hint)
-    let horizon = directory == nil ? .max : options.wallMilliseconds() + 2 * Self.scanInterval
-    if hint.wakeTime < horizon { closed.wake(hint.status.name, at: hint.wakeTime) }
+  private func remember(_ hint: SwarmHint) {
+    reported.remember(hint)
+    handle(.scheduled(hint.status.name, wakeTime: wakeTime(of: hint)))
+  }
+
+  /// A distant wake time is left to a later scan.
+  func wakeTime(of hint: SwarmHint) -> Int64 {
+    directory == nil || hint.wakeTime < now + 2 * Self.scanInterval ? hint.wakeTime : .max
   }
 
   func hint(of swarm: Swarm) async -> SwarmHint {
@@ -98,7 +108,7 @@ extension HubSwarms {
       let saved = savedHints[swarm.name]
       guard await swarm.cursor != saved?.status.cursor else { continue }
       let hint = await hint(of: swarm)
-      guard isShared || abs(hint.bytes - (saved?.bytes ?? 0)) > 1 << 20 else { continue }
+      guard isShared || abs((hint.size.memory ?? 0) - (saved?.size.memory ?? 0)) > 1 << 20 else { continue }
       guard (try? await directory.save([hint])) != nil else { continue }
       if open(swarm.name) === swarm { savedHints[swarm.name] = hint }
     }

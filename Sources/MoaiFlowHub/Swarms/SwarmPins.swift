@@ -43,6 +43,8 @@ final class SwarmPins: Sendable {
     var lastUse = Int64.min
     var keptUntil = Int64.min
     var wasTried = false
+    /// Tells the requests that still hold pins why their swarm has closed.
+    var wasDeleted = false
 
     /// Returns whether the slot is still needed.
     mutating func apply(_ change: (inout Slot) -> Void) -> Bool {
@@ -59,7 +61,19 @@ final class SwarmPins: Sendable {
 
   subscript(name: SwarmName) -> Swarm? { slots.withLock { $0[name]?.swarm } }
 
-  func publish(_ swarm: Swarm?, as name: SwarmName) { update(name) { $0.swarm = swarm } }
+  func publish(_ swarm: Swarm?, as name: SwarmName) {
+    update(name) { slot in
+      slot.swarm = swarm
+      if swarm != nil { slot.wasDeleted = false }
+    }
+  }
+
+  /// The mark ends with the name's last pin, or when a new swarm of that name opens.
+  func markDeleted(_ name: SwarmName, _ isDeleted: Bool) { update(name) { $0.wasDeleted = isDeleted } }
+
+  func wasDeleted(_ name: SwarmName) -> Bool {
+    slots.withLock { $0[name].map { $0.wasDeleted || $0.swarm?.isGone == true } ?? false }
+  }
 
   func pin(_ name: SwarmName) -> Pin {
     update(name) { slot in

@@ -2,6 +2,7 @@ import ArgumentParser
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowClient
+import MoaiFlowHub
 import MoaiFlowSQLite
 
 struct SwarmsDelete: SwarmCommand {
@@ -24,6 +25,9 @@ struct SwarmsDelete: SwarmCommand {
 
   @OptionGroup var swarm: SwarmArgument
 
+  @Flag(help: "Also revoke the stored tokens for this swarm. Otherwise they open a later swarm of the same name.")
+  var revokeTokens = false
+
   @OptionGroup var confirmation: Confirmation
   @OptionGroup var output: OutputOptions
   @OptionGroup(title: "Target") var target: TargetOptions
@@ -35,12 +39,38 @@ struct SwarmsDelete: SwarmCommand {
     guard
       try confirmation.isGiven(for: "Delete \(name) with all its history?", doing: "deleting \(name)")
     else { throw Failure(.no, "\(name) was not deleted") }
+    let deletion: SwarmDeletion
     switch place {
-    case .hub(let hub): try await hub.deleteSwarm(name)
-    case .folder(let folder): try await folder.writing { try await $0.delete(name) }
+    case .hub(let hub): deletion = try await hub.deleteSwarm(name, revokingTokens: revokeTokens)
+    case .folder(let folder): deletion = try await delete(name, in: folder)
     }
-    if output.json { return try output.write(["deleted": true]) }
+    if output.json {
+      var result: StateValue = ["deleted": true]
+      if !deletion.tokens.isEmpty || revokeTokens { result = SwarmDeletion.form.json(of: deletion) }
+      result["deleted"] = true
+      return try output.write(result)
+    }
     Terminal.note("\(name) is deleted")
+    for id in deletion.revokedTokens { Terminal.note("the token \(id.harmless) is revoked") }
+    for id in deletion.tokens.map(\.harmless) {
+      Terminal.note("the token \(id) would open a new swarm of this name; run 'moai-flow token revoke \(id)'")
+    }
+  }
+
+  private func delete(_ name: SwarmName, in folder: DataFolder) async throws -> SwarmDeletion {
+    let file = TokenFile(folder: folder.path)
+    return try await folder.writing { [revokeTokens] store in
+      // A damaged token file must not prevent a plain deletion.
+      let all = revokeTokens ? try file.tokens() : try? file.tokens()
+      let tokens = (all ?? []).filter { $0.swarm == name }.map(\.id)
+      if revokeTokens {
+        _ = try await store.open(name)
+        for id in tokens { _ = try file.revoke(id) }
+      }
+      try await store.delete(name)
+      let ids = tokens.map(\.description)
+      return SwarmDeletion(tokens: revokeTokens ? [] : ids, revokedTokens: revokeTokens ? ids : [])
+    }
   }
 
   /// After `move`, a folder has the original of a swarm, and leads to the live swarm on the servers. Either could be

@@ -24,15 +24,22 @@ final class DocumentCache: Sendable {
   private static let lifetime = Duration.seconds(15)
 
   let shownValues: ShownValues
-  let validValues = ValidValues()
+  let validValues: ValidValues
   // Separate caches keep a stream of large versions from evicting the patches that can rebuild them.
-  private let stored = BudgetedCache<Place, StateValue>(generationBytes: 64 << 20, lifetime: DocumentCache.lifetime)
-  private let sent = BudgetedCache<Place, StateValue>(generationBytes: 64 << 20, lifetime: DocumentCache.lifetime)
-  private let links = BudgetedCache<Place, DocumentLink>(generationBytes: 32 << 20, lifetime: DocumentCache.lifetime)
+  private let stored: BudgetedCache<Place, StateValue>
+  private let sent: BudgetedCache<Place, StateValue>
+  private let links: BudgetedCache<Place, DocumentLink>
   /// The versions that models have read. A model's next call can be minutes away.
-  private let retained = BudgetedCache<Place, StateValue>(generationBytes: 16 << 20, lifetime: .seconds(1_800))
+  private let retained: BudgetedCache<Place, StateValue>
 
-  init(shownValues: ShownValues? = nil) { self.shownValues = shownValues ?? ShownValues() }
+  init(shownValues: ShownValues? = nil, budget: CacheBudget = .shared) {
+    self.shownValues = shownValues ?? ShownValues(budget: budget)
+    validValues = ValidValues(budget: budget)
+    stored = BudgetedCache(generationBytes: 64 << 20, lifetime: Self.lifetime, budget: budget)
+    sent = BudgetedCache(generationBytes: 64 << 20, lifetime: Self.lifetime, budget: budget)
+    links = BudgetedCache(generationBytes: 32 << 20, lifetime: Self.lifetime, budget: budget)
+    retained = BudgetedCache(generationBytes: 16 << 20, lifetime: .seconds(1_800), budget: budget)
+  }
 
   /// Estimates the memory of a value. Parsed JSON takes one to five times its bytes, but a stored version shares its
   /// unchanged parts with the next one.

@@ -11,7 +11,9 @@ final class ValidValues: Sendable {
   /// A smaller value is validated quickly anyway.
   private static let smallestBytes = 8 << 10
 
-  private let items = BudgetedCache<StateKey, Item>(generationBytes: 64 << 20, lifetime: .seconds(300))
+  private let items: BudgetedCache<StateKey, Item>
+
+  init(budget: CacheBudget) { items = BudgetedCache(generationBytes: 64 << 20, lifetime: .seconds(300), budget: budget) }
 
   func value(of key: StateKey, meeting schema: KeySchema) -> StateValue? {
     guard let item = items[key], item.schema == schema.hash else { return .none }

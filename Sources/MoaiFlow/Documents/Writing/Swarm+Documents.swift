@@ -43,8 +43,10 @@ extension Swarm {
     async throws(SwarmError) -> Aftermath
   {
     let request = command.request
+    let memory = options.memory?.reservation(for: .work, of: name)
+    defer { memory?.release() }
     for _ in 0..<Swarm.mergeAttempts {
-      guard let plan = try await plan(job, for: command) else {
+      guard let plan = try await plan(job, for: command, memory) else {
         return try await drive(RequestOperation(request, id: command.id, readsBack: readsBack))
       }
       let isConflict = if case .conflicted = plan.stage { true } else { false }
@@ -73,11 +75,14 @@ extension Swarm {
   }
 
   /// Returns nil if the outcome is already known. The snapshots end here, so that applying the entry copies nothing.
-  private nonisolated func plan(_ job: DocumentJob, for command: SubmittedCommand) async throws(SwarmError)
+  private nonisolated func plan(_ job: DocumentJob, for command: SubmittedCommand, _ memory: MemoryAccount.Reservation?) async throws(SwarmError)
     -> DocumentPlanner.Plan?
   {
     guard let snapshots = try await drive(SnapshotOperation(job: job, command: command)) else { return nil }
-    do { return try await plan(job, by: command.request.author, from: snapshots) } catch {
+    do {
+      try await reserveMemory(forDocuments: snapshots.documents.values.reduce(0) { $0 + $1.size }, in: memory)
+      return try await plan(job, by: command.request.author, from: snapshots)
+    } catch {
       throw await machineError(error, of: command.id, by: command.request.author)
     }
   }
@@ -115,7 +120,6 @@ extension Swarm {
   private func pastValue(of snapshot: DocumentSnapshot, at revision: Revision) async throws(SwarmError) -> StateValue? {
     try await commandReplays.enter()
     defer { commandReplays.leave() }
-    let past = ReplayableJournal(entries: journal, limits: options.tableLimits)
     return try await PastKey(snapshot: snapshot, revision: revision, journal: past, indexer: options.historyIndexer)
       .value()
   }

@@ -1,0 +1,46 @@
+import Hummingbird
+import MoaiFlow
+import NIOCore
+
+/// Writes a stream's events: small ones together, and each large one once there is memory for it.
+///
+/// A stalled reader therefore holds little more than one event. If no memory becomes free, writing throws. That cuts the
+/// stream, and its client resumes.
+struct EventBatch {
+  private let outbox: Outbox
+  private var unsent = ByteBuffer()
+
+  init(_ outbox: Outbox) { self.outbox = outbox }
+
+  /// - Parameter encode: makes the event from `data`.
+  mutating func add(
+    _ data: StateValue, to writer: inout any ResponseBodyWriter, encode: (StateValue) -> ByteBuffer
+  ) async throws {
+    let parcel = try await outbox.reserve(for: data)
+    try await add(encode(data), parcel, to: &writer)
+  }
+
+  mutating func add(_ event: ByteBuffer, to writer: inout any ResponseBodyWriter) async throws {
+    try await add(event, try await outbox.reserve(for: event), to: &writer)
+  }
+
+  /// Adds events and flushes them.
+  mutating func write(_ events: [ByteBuffer], to writer: inout any ResponseBodyWriter) async throws {
+    for event in events { try await add(event, to: &writer) }
+    try await flush(to: &writer)
+  }
+
+  mutating func flush(to writer: inout any ResponseBodyWriter) async throws {
+    if unsent.readableBytes > 0 { try await writer.write(exchange(&unsent, with: ByteBuffer())) }
+  }
+
+  private mutating func add(_ event: ByteBuffer, _ parcel: Outbox.Parcel?, to writer: inout any ResponseBodyWriter)
+    async throws
+  {
+    parcel?.didEncode()
+    if unsent.readableBytes + event.readableBytes > Outbox.freeBytes { try await flush(to: &writer) }
+    if unsent.readableBytes == 0 { unsent = event } else { unsent.writeImmutableBuffer(event) }
+    if parcel != nil || unsent.readableBytes >= Outbox.freeBytes { try await flush(to: &writer) }
+    parcel?.didWrite()
+  }
+}
