@@ -351,7 +351,9 @@ public final class ClusterJournal: Journal {
   private func merge() async throws(JournalError) {
     guard let checkpoint = seen.withLock({ $0.checkpoints.last }), let first = checkpoint.runs.first else { return }
     let (count, later) = (checkpoint.runs.count, checkpoint.runs.dropFirst().reduce(0) { $0 + $1.bytes })
-    guard count > 200 || later > first.bytes && count > (later > ClusterJournal.supersededBytes ? 4 : 32) else { return }
+    guard count > 200 || later > first.bytes && count > (later > ClusterJournal.supersededBytes ? 4 : 32) else {
+      return
+    }
     try await rewrite(checkpoint)
   }
 

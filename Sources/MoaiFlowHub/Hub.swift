@@ -145,7 +145,8 @@ extension Hub {
     return [
       IdleTimeoutHandler(idleTimeout: idleTimeout, fastPath: fastPath), ClientDisconnectHandler(), ContinueHandler(),
       ResponseCoalescer(),
-      SendMonitor(stallLimit: idleTimeout, memory: context.swarms.memory), ParserErrorHandler(), BodyTimeoutHandler(limit: idleTimeout, discardedBytes: configuration.discardedBytes),
+      SendMonitor(stallLimit: idleTimeout, memory: context.swarms.memory), ParserErrorHandler(),
+      BodyTimeoutHandler(limit: idleTimeout, discardedBytes: configuration.discardedBytes),
     ]
   }
 

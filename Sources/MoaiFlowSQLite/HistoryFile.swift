@@ -39,7 +39,9 @@ extension SQLiteStore: HistoryIndexStore {
 
   package func historyIndex(of swarm: SwarmName) -> any HistoryIndex { historyFolder.historyIndex(of: swarm) }
 
-  package func removeHistoryIndexes(except swarms: Set<SwarmName>) { historyFolder.removeHistoryIndexes(except: swarms) }
+  package func removeHistoryIndexes(except swarms: Set<SwarmName>) {
+    historyFolder.removeHistoryIndexes(except: swarms)
+  }
 }
 
 /// A swarm's history index in a SQLite file of its own (`docs/internals/SQLite.md`, "The history index").

@@ -5,7 +5,9 @@ public struct SwarmDeletion: Sendable, Hashable {
   /// The IDs of the tokens that this call has revoked.
   public let revokedTokens: [String]
 
-  package init(tokens: [String], revokedTokens: [String]) { (self.tokens, self.revokedTokens) = (tokens, revokedTokens) }
+  package init(tokens: [String], revokedTokens: [String]) {
+    (self.tokens, self.revokedTokens) = (tokens, revokedTokens)
+  }
 
   package static let form = JSONRecord<SwarmDeletion>(
     .field("tokens", \.tokens, .list(.string)), .field("revoked_tokens", \.revokedTokens, .list(.string))

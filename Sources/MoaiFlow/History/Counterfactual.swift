@@ -56,7 +56,8 @@ struct Counterfactual {
   }
 
   /// Goes through the journal again. Costs the bytes read and the operations of the entries that count.
-  mutating func run(_ journal: ReplayableJournal, after start: Revision, through end: Revision) async throws(SwarmError) {
+  mutating func run(_ journal: ReplayableJournal, after start: Revision, through end: Revision) async throws(SwarmError)
+  {
     var position = start
     while position < end {
       let page = try await journal.page(after: position, upTo: end, entryLimit: 1_000, byteLimit: 8 << 20)

@@ -54,8 +54,9 @@ enum JournalContent: Sendable, Hashable {
 
 extension HistoryPage.Change {
   /// The change with any content that the index has left in the journal, and the size of that content.
-  func addingContent(of key: StateKey, from journal: ReplayableJournal) async throws(SwarmError) -> (change: Self, bytes: Int)
-  {
+  func addingContent(of key: StateKey, from journal: ReplayableJournal) async throws(SwarmError) -> (
+    change: Self, bytes: Int
+  ) {
     guard let journalContent else { return (self, 0) }
     let stored = try await journal.page(after: revision - 1, upTo: revision).first
     let writes = try stored?.entry(after: revision - 1).writes.filter { $0.key == key } ?? []

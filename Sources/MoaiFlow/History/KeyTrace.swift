@@ -71,7 +71,7 @@ struct KeyTrace {
       if page.isEmpty {
         // One read covers the following entries of the key, as long as few others lie between them.
         let ahead = entries.items[index...].prefix(500).enumerated().prefix { $1.revision - item.revision <= 4 * $0 }
-        page = try await journal.entries.page(
+        page = try await journal.page(
           after: item.revision - 1, upTo: ahead.last?.element.revision ?? item.revision)[...]
       }
       guard let stored = page.first else { return false }

@@ -53,7 +53,9 @@ package struct LogReader: Sendable {
   package private(set) var entryBytes = 0
 
   /// - Parameter revision: nil starts at the oldest entry that is kept.
-  package init(_ journal: any Journal, after revision: Revision?, filter: LogFilter, memory: ReplayMemory? = nil) async throws(SwarmError) {
+  package init(_ journal: any Journal, after revision: Revision?, filter: LogFilter, memory: ReplayMemory? = nil)
+    async throws(SwarmError)
+  {
     replay = try await JournalReplay(journal, after: revision, memory: memory)
     self.memory = memory
     (since, self.filter, subjects) = (revision ?? 0, filter, filter.subjects)

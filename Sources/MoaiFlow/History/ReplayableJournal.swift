@@ -13,7 +13,8 @@ package struct ReplayableJournal: Sendable {
 
   /// The next entries up to revision `limit`, once there is memory to decode them. It is empty at the end.
   func page(
-    after revision: Revision, upTo limit: Revision = .max, entryLimit: Int = SwarmState.pageEntries, byteLimit: Int = SwarmState.pageBytes
+    after revision: Revision, upTo limit: Revision = .max, entryLimit: Int = SwarmState.pageEntries,
+    byteLimit: Int = SwarmState.pageBytes
   ) async throws(SwarmError) -> [JournalEntry] {
     let page: [JournalEntry]
     do {

@@ -2,7 +2,9 @@ extension SwarmMachine {
   /// A swarm as its journal has it now: the newest checkpoint, then the entries behind it.
   ///
   /// - Throws: `.engine` for what the journal says; `.corrupt` if an entry or the checkpoint cannot be read.
-  init(_ name: SwarmName, from journal: any Journal, options: SwarmOptions, memory: ReplayMemory? = nil) async throws(SwarmError) {
+  init(_ name: SwarmName, from journal: any Journal, options: SwarmOptions, memory: ReplayMemory? = nil)
+    async throws(SwarmError)
+  {
     let journal = ReplayableJournal(entries: journal, limits: options.tableLimits, memory: memory)
     for _ in 1..<SwarmMachine.openings {
       do throws(SwarmError) {
@@ -19,7 +21,8 @@ extension SwarmMachine {
   /// Attempts to read a swarm that others trim.
   private static let openings = 10
 
-  private init(once name: SwarmName, from journal: ReplayableJournal, _ options: SwarmOptions) async throws(SwarmError) {
+  private init(once name: SwarmName, from journal: ReplayableJournal, _ options: SwarmOptions) async throws(SwarmError)
+  {
     let floor: Revision
     // Before the checkpoint: another hub may trim meanwhile.
     do { floor = try await journal.entries.horizon() } catch { throw SwarmError(error) }

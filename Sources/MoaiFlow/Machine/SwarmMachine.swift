@@ -109,7 +109,8 @@ package struct SwarmMachine: Sendable {
     epoch = core.epoch
     stalenessLimit = core.remembered.isShared ? options.stalenessLimit?.milliseconds : nil
     volatileMemory = VolatileMemory(limits: options.volatileMemory)
-    documentCache = DocumentCache(shownValues: options.closedSwarmNotes?.notes(of: core.epoch), budget: options.cacheBudget)
+    documentCache = DocumentCache(
+      shownValues: options.closedSwarmNotes?.notes(of: core.epoch), budget: options.cacheBudget)
     latestWrites = LatestWrites(budget: options.cacheBudget)
     lastClaimableAt = core.revision
     health = HealthTracker(options.failureDetection, pauseLimit: options.pauseLimit)

@@ -121,7 +121,8 @@ package struct JournalAudit: Sendable {
   }
 
   private static func erasure(after revision: Revision, in journal: any Journal) async -> Erasure? {
-    let next = try? await ReplayableJournal(entries: journal).page(after: revision, upTo: revision + 1).first?.entry(after: revision)
+    let next = try? await ReplayableJournal(entries: journal).page(after: revision, upTo: revision + 1).first?.entry(
+      after: revision)
     guard case .erasure(let erasure)? = next?.action, erasure.horizon == revision else { return nil }
     return erasure
   }

@@ -9,7 +9,9 @@ extension Swarm {
   private static let trimRestartLimit = 3
 
   /// The journal for one reader of history, with a reservation of its own.
-  var past: ReplayableJournal { ReplayableJournal(entries: journal, limits: options.tableLimits, memory: replayMemory()) }
+  var past: ReplayableJournal {
+    ReplayableJournal(entries: journal, limits: options.tableLimits, memory: replayMemory())
+  }
 
   private enum Progress<Answer: Sendable>: Sendable {
     case done(Answer)

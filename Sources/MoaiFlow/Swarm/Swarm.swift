@@ -116,7 +116,8 @@ public actor Swarm {
   }
 
   private static func load(
-    _ name: SwarmName, from journal: any Journal, in store: any JournalStore, options: SwarmOptions, memory: ReplayMemory?
+    _ name: SwarmName, from journal: any Journal, in store: any JournalStore, options: SwarmOptions,
+    memory: ReplayMemory?
   ) async throws(SwarmError) -> Swarm {
     var options = options
     options.entryRefusal = { [journal] in journal.refusal(ofBytes: $0) }
@@ -190,7 +191,9 @@ public actor Swarm {
     await coordinator.close()
     await elsewhere?.close()
     let saved: Result<Void, SwarmError>
-    do throws(SwarmError) { saved = .success(savesCheckpoint ? try await saveCheckpoint() : ()) } catch { saved = .failure(error) }
+    do throws(SwarmError) { saved = .success(savesCheckpoint ? try await saveCheckpoint() : ()) } catch {
+      saved = .failure(error)
+    }
     await options.historyIndexer?.flush()
     step { $0.closeCaches() }
     // Trimming resumes after the next open, which may be too late for a time limit.

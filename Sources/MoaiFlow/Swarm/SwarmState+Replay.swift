@@ -8,7 +8,9 @@ extension SwarmState {
   /// Applies the journal's entries after the state's revision, up to `limit` or to the end.
   ///
   /// - Throws: `.corrupt` naming the first entry that is damaged or cannot be decoded.
-  mutating func replay(_ journal: any Journal, upTo limit: Revision = .max, memory: ReplayMemory? = nil) async throws(SwarmError) {
+  mutating func replay(_ journal: any Journal, upTo limit: Revision = .max, memory: ReplayMemory? = nil)
+    async throws(SwarmError)
+  {
     let journal = ReplayableJournal(entries: journal, memory: memory)
     while revision < limit {
       let page = try await journal.page(after: revision, upTo: limit)

@@ -2,6 +2,7 @@ import HTTPTypes
 import Hummingbird
 import MoaiFlow
 import NIOCore
+import Synchronization
 
 extension HubContext {
   /// Handles a request once there is memory for it, and keeps its swarm open until the response has ended.

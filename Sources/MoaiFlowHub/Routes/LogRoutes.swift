@@ -89,6 +89,7 @@ extension HubContext {
     }
     // Another hub may be ahead of this one.
     if let revision { try await swarm.requirePast(Cursor(epoch: swarm.epoch, revision: revision)) }
-    return try await LogReader(try await swarms.journal(of: swarm.name), after: revision, filter: filter, memory: await swarm.replayMemory())
+    return try await LogReader(
+      try await swarms.journal(of: swarm.name), after: revision, filter: filter, memory: await swarm.replayMemory())
   }
 }

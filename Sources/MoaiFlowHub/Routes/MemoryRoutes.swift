@@ -58,7 +58,11 @@ extension Route {
       let (namespace, key) = (try request.segment("namespace"), try request.segment("key"))
       let value = try body.required("value")
       // A volatile entry does not pass the journal's limits.
-      if try request.query.flag("persistent") == false, let refusal = hub.swarms.memory?.growthRefusal(dataBytes: { .max }) { throw refusal }
+      if try request.query.flag("persistent") == false,
+        let refusal = hub.swarms.memory?.growthRefusal(dataBytes: { .max })
+      {
+        throw refusal
+      }
       let (entry, isNew) = try await member.memory.storing(
         value, as: key, in: namespace, isPersistent: try request.query.flag("persistent") ?? true,
         id: try request.commandID(of: author.agent))

@@ -92,7 +92,7 @@ extension Route {
     Route(
       .delete, swarm, "Delete a swarm with all its history, and list or revoke the stored tokens that name it",
       needs: .administer, query: ["agent_id", "revoke_tokens"],
-      answers: [.flag("deleted").required] + SwarmDeletion.form.answered
+      answers: ResponseSchema(fields: [.flag("deleted").required] + SwarmDeletion.form.answered)
     ) {
       request, hub in
       _ = try request.authorOrOperator()

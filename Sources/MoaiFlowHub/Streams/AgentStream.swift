@@ -37,7 +37,8 @@ struct AgentStream: Sendable {
     let swarm = try await hub.swarm(of: request)
     if let since { try await swarm.requirePast(since) }
     let stream = AgentStream(
-      swarm: swarm, agent: agent, since: since, hub: hub, caller: request.caller, outbox: Outbox(hub, swarm.name, request.channel))
+      swarm: swarm, agent: agent, since: since, hub: hub, caller: request.caller,
+      outbox: Outbox(hub, swarm.name, request.channel))
     return HubResponse(body: .stream(ResponseBody { writer in try await stream.write(to: &writer) }))
   }
 

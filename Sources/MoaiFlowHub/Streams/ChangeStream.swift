@@ -36,7 +36,9 @@ struct ChangeStream: Sendable {
     // Nobody would read what waits for a HEAD.
     if request.method == .head { return HubResponse(body: .stream(ResponseBody { try await $0.finish(nil) })) }
     let first = try await swarm.attach(at: start, matching: filter)
-    let stream = ChangeStream(swarm: swarm, start: start, filter: filter, hub: hub, caller: request.caller, outbox: Outbox(hub, swarm.name, request.channel))
+    let stream = ChangeStream(
+      swarm: swarm, start: start, filter: filter, hub: hub, caller: request.caller,
+      outbox: Outbox(hub, swarm.name, request.channel))
     return HubResponse(
       body: .stream(ResponseBody { writer in try await stream.write(first, to: &writer) }))
   }

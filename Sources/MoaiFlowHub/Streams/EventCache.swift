@@ -10,7 +10,9 @@ final class EventCache: Sendable {
     let revision: Revision
     let prefix: String
 
-    init(_ cursor: Cursor, _ filter: KeyFilter) { (epoch, revision, prefix) = (cursor.epoch, cursor.revision, filter.prefix) }
+    init(_ cursor: Cursor, _ filter: KeyFilter) {
+      (epoch, revision, prefix) = (cursor.epoch, cursor.revision, filter.prefix)
+    }
   }
 
   /// A larger cache lets watchers that lag further behind share.

@@ -28,7 +28,8 @@ struct LogStream: Sendable {
     }
     let swarm = try await hub.swarm(of: request)
     let reader = try await hub.log(of: swarm, since: since, filter: try await request.logFilter(for: swarm))
-    let stream = LogStream(swarm: swarm, outbox: Outbox(hub, swarm.name, request.channel), hub: hub, caller: request.caller)
+    let stream = LogStream(
+      swarm: swarm, outbox: Outbox(hub, swarm.name, request.channel), hub: hub, caller: request.caller)
     return HubResponse(body: .stream(ResponseBody { writer in try await stream.write(reader, to: &writer) }))
   }
 
@@ -45,7 +46,8 @@ struct LogStream: Sendable {
     } onGracefulShutdown: { [streams = hub.streams] in
       streams.beginEnding()
     }
-    try await writer.write(ServerSentEvent.end(hub.streams.end(of: number, orElse: end ?? hub.swarms.end(of: swarm.name))))
+    try await writer.write(
+      ServerSentEvent.end(hub.streams.end(of: number, orElse: end ?? hub.swarms.end(of: swarm.name))))
     try await writer.finish(nil)
   }
 

@@ -11,7 +11,10 @@ final class SwarmLoader: Sendable {
   /// Background work opens the swarms of unknown size one at a time, so that they do not all stall half open.
   private let unmeasured = WeightedSemaphore(capacity: 1)
 
-  init(store: any JournalStore, _ configuration: HubConfiguration, _ memory: HubMemory?, _ storage: StorageWatch, logger: Logger) {
+  init(
+    store: any JournalStore, _ configuration: HubConfiguration, _ memory: HubMemory?, _ storage: StorageWatch,
+    logger: Logger
+  ) {
     var options = SwarmOptions()
     options.wallMilliseconds = configuration.time.wallMilliseconds
     options.monotonicMilliseconds = configuration.time.monotonicMilliseconds

@@ -61,7 +61,7 @@ struct SwarmsDelete: SwarmCommand {
     let file = TokenFile(folder: folder.path)
     return try await folder.writing { [revokeTokens] store in
       // A damaged token file must not prevent a plain deletion.
-      let all = revokeTokens ? try file.tokens() : try? file.tokens()
+      let all = revokeTokens ? try file.read() : try? file.read()
       let tokens = (all ?? []).filter { $0.swarm == name }.map(\.id)
       if revokeTokens {
         _ = try await store.open(name)

@@ -21,7 +21,9 @@ package final class ShownValues: Sendable {
   /// A generation has 16,384 notes. Raising that lets the agents of a busy swarm wait longer before their next write.
   private let notes: BudgetedCache<Note, Void>
 
-  init(budget: CacheBudget) { notes = BudgetedCache(generationBytes: 3 << 20, lifetime: .seconds(24 * 3_600), budget: budget) }
+  init(budget: CacheBudget) {
+    notes = BudgetedCache(generationBytes: 3 << 20, lifetime: .seconds(24 * 3_600), budget: budget)
+  }
 
   var isEmpty: Bool { notes.bytes == 0 }
 

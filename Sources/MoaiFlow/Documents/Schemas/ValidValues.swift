@@ -13,7 +13,9 @@ final class ValidValues: Sendable {
 
   private let items: BudgetedCache<StateKey, Item>
 
-  init(budget: CacheBudget) { items = BudgetedCache(generationBytes: 64 << 20, lifetime: .seconds(300), budget: budget) }
+  init(budget: CacheBudget) {
+    items = BudgetedCache(generationBytes: 64 << 20, lifetime: .seconds(300), budget: budget)
+  }
 
   func value(of key: StateKey, meeting schema: KeySchema) -> StateValue? {
     guard let item = items[key], item.schema == schema.hash else { return .none }

@@ -75,7 +75,8 @@ extension Swarm {
   }
 
   /// Returns nil if the outcome is already known. The snapshots end here, so that applying the entry copies nothing.
-  private nonisolated func plan(_ job: DocumentJob, for command: SubmittedCommand, _ memory: MemoryAccount.Reservation?) async throws(SwarmError)
+  private nonisolated func plan(_ job: DocumentJob, for command: SubmittedCommand, _ memory: MemoryAccount.Reservation?)
+    async throws(SwarmError)
     -> DocumentPlanner.Plan?
   {
     guard let snapshots = try await drive(SnapshotOperation(job: job, command: command)) else { return nil }
