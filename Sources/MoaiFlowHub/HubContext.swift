@@ -31,6 +31,7 @@ final class HubContext: Sendable {
   let mcpSessions: MCPSessions
   let catchUpHandles = CatchUpHandles()
   let knownVersions = KnownVersions()
+  let tabChannels = TabChannels()
   let logger: Logger
   private let ready = Atomic(false)
   private let readyAt = Mutex(ContinuousClock.now)

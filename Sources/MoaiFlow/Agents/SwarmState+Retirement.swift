@@ -68,7 +68,9 @@ extension SwarmState {
 
   private var retirementCandidates: [AgentID] {
     let failed = roster.failed == 0 ? [] : roster.rows.rows.indices.filter { roster.rows[$0].record.failure != nil }
-    return failed.map { roster.rows.id(of: $0) } + mail.departed
+    // A person who is away sends no heartbeats, and needs the registration to answer questions afterwards.
+    let agents = failed.filter { !roster.rows[$0].record.profile.capabilities.contains("person") }
+    return agents.map { roster.rows.id(of: $0) } + mail.departed
   }
 }
 

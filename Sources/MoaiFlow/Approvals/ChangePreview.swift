@@ -6,6 +6,26 @@ public struct ChangePreview: Sendable, Hashable {
   public struct KeyDiff: Sendable, Hashable {
     public let key: StateKey
     public let diff: [DocumentChange]
+    /// One for each step of ``diff``.
+    public let places: [Place]
+  }
+
+  /// Where a step is, in terms that a reader recognizes.
+  public struct Place: Sendable, Hashable {
+    /// The step's path, with the list items that have an ID named by it.
+    public let path: DocumentPath
+    /// In a Markdown text, the heading above the step.
+    public let section: String?
+  }
+
+  fileprivate struct Step: Sendable {
+    let change: DocumentChange
+    let idPath: DocumentPath?
+    let section: String?
+
+    static let form = JSONRecord<Step>(
+      .all(of: \.change, DocumentChange.form), .optional("id_path", \.idPath, .path), .optional("section", \.section, .string)
+    ) { Step(change: $0, idPath: $1, section: $2) }
   }
 
   /// The answer that makes the writes. Nil for a proposal.
@@ -21,8 +41,11 @@ public struct ChangePreview: Sendable, Hashable {
   public let keys: [KeyDiff]
 
   private static let keyForm = JSONRecord<KeyDiff>(
-    .field("state_key", \.key, .key), .field("diff", \.diff, .list(DocumentChange.form.form))
-  ) { KeyDiff(key: $0, diff: $1) }
+    .field("state_key", \.key, .key), .field("diff", \.steps, .list(Step.form.form))
+  ) { key, steps in
+    let places = steps.map { Place(path: $0.idPath ?? $0.change.path, section: $0.section) }
+    return KeyDiff(key: key, diff: steps.map(\.change), places: places)
+  }
 
   private static let form = JSONRecord<ChangePreview>(
     .field("applies", \.applies, .flag), .field("keys", \.keys, .list(keyForm.form))
@@ -33,4 +56,34 @@ public struct ChangePreview: Sendable, Hashable {
   .adding(\.needsPerson) { .mark("needs_person", $0) }
 
   package static let list = JSONRecord<[ChangePreview]>(.field("changes", \.self, .list(form.form))) { $0 }
+}
+
+extension ChangePreview.KeyDiff {
+  init(of key: StateKey, from old: StateValue?, to new: StateValue?) {
+    let diff = DocumentPatch.steps(from: old, to: new)
+    var outline: (path: DocumentPath, sections: TextSections)?
+    // Steps apply in ascending order, so their indexes and lines are those of the new value.
+    let places = diff.map { step in
+      var (part, path) = (new, DocumentPath.root)
+      for segment in step.path.segments {
+        let item = part?[path: DocumentPath(segments: [segment])]
+        if part?.arrayValue != nil, let item, let index = Int(segment.string) {
+          path = path.appending(ListSelector.segment(of: item, at: index))
+        } else {
+          path = path.appending(segment)
+        }
+        part = item
+      }
+      guard let line = step.line, let text = part?.text else { return ChangePreview.Place(path: path, section: nil) }
+      if outline?.path != step.path { outline = (step.path, TextSections(text)) }
+      // Removed lines belong to the section before their place.
+      let index = step.new?.text?.count ?? 0 == 0 ? line - 2 : line - 1
+      return ChangePreview.Place(path: path, section: index < 0 ? nil : outline?.sections.section(at: index)?.heading)
+    }
+    self.init(key: key, diff: diff, places: places)
+  }
+
+  fileprivate var steps: [ChangePreview.Step] {
+    zip(diff, places).map { ChangePreview.Step(change: $0, idPath: $1.path == $0.path ? nil : $1.path, section: $1.section) }
+  }
 }

@@ -3,13 +3,16 @@ import MoaiCRDT
 /// A proposal as it stands, with its name.
 public struct ProposalStatus: Sendable, Hashable {
   public let id: ProposalID
-  public let record: ProposalRecord
+  public internal(set) var record: ProposalRecord
   /// What is written on approval, as JSON: an array of writes and checks.
   public let onApproval: StateValue
   /// How many may vote. A list does not say who.
   public let participants: Int
   /// Whether retention or a trim has erased what the proposal wrote or proposed, if it had anything.
   public internal(set) var isErased = false
+
+  /// Whether the proposal's task was cancelled while the vote was open, and has not been requeued.
+  public var isTaskCancelled: Bool { record.specification.isTaskCancelled }
 
   package init(id: ProposalID, record: ProposalRecord, horizon: Revision = 0) {
     self.init(
@@ -91,10 +94,11 @@ public struct ConsensusManager: Sendable {
   public func propose(
     _ specification: ProposalSpecification, onApproval writes: [WriteRequest] = [], id: CommandID? = nil
   ) async throws(SwarmError) -> ProposalID {
-    let command = ConsensusCommand.propose(specification, writes: [], proposed: nil)
-    guard case .proposed(let proposal) = try await perform(command, writes: writes, id: id) else {
-      connection.mismatch()
+    let outcome = try await TaskAttempt.addingTask(to: specification, at: \.task, isOptional: true) {
+      specification throws(SwarmError) in
+      try await perform(.propose(specification, writes: [], proposed: nil), writes: writes, id: id)
     }
+    guard case .proposed(let proposal) = outcome else { connection.mismatch() }
     return proposal
   }
 

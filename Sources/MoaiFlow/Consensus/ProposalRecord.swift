@@ -2,7 +2,7 @@ import MoaiCRDT
 
 /// What the journal knows of a proposal.
 public struct ProposalRecord: Sendable, Hashable {
-  public let specification: ProposalSpecification
+  public internal(set) var specification: ProposalSpecification
   /// What is written on approval, in the form that applies without history.
   package private(set) var writes: [KeyWrite]
   /// The change that is planned and made on approval. A proposal with a change has no ``writes``.

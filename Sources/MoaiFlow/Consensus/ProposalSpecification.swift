@@ -17,6 +17,10 @@ public struct ProposalSpecification: Sendable, Hashable {
   public var options: [String] = []
   /// Whether agents that register after the proposal has opened may vote. With an ``electorate``, only those named in it.
   public var admitsLateVoters = false
+  /// The task that the proposal belongs to. A worker sets it for the proposals that its handler makes in the task's swarm.
+  public var task: TaskID?
+  /// Only a stored proposal has it.
+  var isTaskCancelled = false
 
   public struct Subject: Sendable, Hashable {
     public var key: StateKey
@@ -165,6 +169,9 @@ extension ProposalSpecification {
   /// Set in the fallback's byte if the options and the flag for late voters follow.
   private static let extensionFlag: UInt8 = 0x80
 
+  /// Set in the same byte if the task follows.
+  private static let taskFlag: UInt8 = 0x40
+
   var hasExtensions: Bool { !options.isEmpty || admitsLateVoters }
 
   func encode(into writer: inout ByteWriter) {
@@ -183,7 +190,11 @@ extension ProposalSpecification {
     }
     writer.byte(
       UInt8(fallback.flatMap { Fallback.allCases.firstIndex(of: $0) }.map { $0 + 1 } ?? 0)
-        | (hasExtensions ? Self.extensionFlag : 0))
+        | (hasExtensions ? Self.extensionFlag : 0) | (task == nil ? 0 : Self.taskFlag))
+    if let task {
+      writer.task(task)
+      writer.bool(isTaskCancelled)
+    }
     guard hasExtensions else { return }
     writer.count(options.count)
     for option in options { writer.string(option) }
@@ -210,6 +221,10 @@ extension ProposalSpecification {
       subject = Subject(key, at: .revision(try reader.signed("proposal.about.revision")))
     }
     let last = try reader.byte("proposal.fallback")
+    if last & Self.taskFlag != 0 {
+      task = try reader.task("proposal.task")
+      isTaskCancelled = try reader.bool("proposal.task_cancelled")
+    }
     if last & Self.extensionFlag != 0 {
       for _ in 0..<(try reader.count("proposal.options", bytesPerElement: 2, limit: Self.optionRange.upperBound)) {
         options.append(try reader.string("proposal.option", limit: Self.optionBytes))
@@ -217,11 +232,20 @@ extension ProposalSpecification {
       admitsLateVoters = try reader.bool("proposal.late_voters")
       guard hasExtensions else { throw reader.failure(.notCanonical("nothing follows"), "proposal.fallback") }
     }
-    switch Int(last & ~Self.extensionFlag) {
+    switch Int(last & ~(Self.extensionFlag | Self.taskFlag)) {
     case 0: fallback = nil
     case let tag where tag <= Fallback.allCases.count: fallback = Fallback.allCases[tag - 1]
     case let tag: throw reader.failure(.malformed("\(tag) is not a fallback"), "proposal.fallback")
     }
     do { try checkForm() } catch { throw reader.failure(.malformed("\(error)"), "proposal") }
+  }
+}
+
+extension ConsensusCommand {
+  /// The command whose hash identifies a retry. Clients add the task by themselves, so it does not count.
+  var withoutTask: ConsensusCommand {
+    guard case .propose(var specification, let writes, let proposed) = self else { return self }
+    specification.task = nil
+    return .propose(specification, writes: writes, proposed: proposed)
   }
 }

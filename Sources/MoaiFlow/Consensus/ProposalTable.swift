@@ -26,6 +26,8 @@ struct ProposalTable: Sendable {
 
   private(set) var statistics = ConsensusStatistics()
   private var areStatisticsDirty = false
+  /// Whether any proposal since the swarm was opened has had a task.
+  private var namesTasks = false
   private var dirty: Set<ProposalID> = []
 
   init(_ limits: TableLimits) {
@@ -62,12 +64,22 @@ struct ProposalTable: Sendable {
     record.electorate = shared(record.electorate)
     proposals[id] = record
     order.append(id)
+    if record.specification.task != nil { namesTasks = true }
     if record.end == nil {
       openBytes += record.weight
     } else {
       endedBytes += record.weight
     }
     if record.isUnsettled, let subject = record.specification.subject { bySubject[subject, default: []].append(id) }
+  }
+
+  /// Marks the open proposals of a task. O(proposals)
+  mutating func markTask(_ task: TaskID, isCancelled: Bool) {
+    guard namesTasks else { return }
+    for id in proposals.compactMap({ $1.end == nil && $1.specification.task == task ? $0 : nil }) {
+      proposals[id]?.specification.isTaskCancelled = isCancelled
+      dirty.insert(id)
+    }
   }
 
   /// The same electorate, kept once for all proposals that have it.

@@ -29,6 +29,8 @@ extension SwarmMachine {
     switch command {
     case .propose(var specification, _, _):
       try specification.check()
+      // A handler can propose in another swarm than that of its task.
+      if let task = specification.task, core.tasks[task] == nil { specification.task = nil }
       switch specification.rule {
       case .byzantine where options.signatureVerifier == nil:
         throw .invalid(

@@ -67,9 +67,10 @@ extension SwarmState {
         throw ConsensusRefusal.counterFallback(key)
       }
     }
-    let record = ProposalRecord(
+    var record = ProposalRecord(
       specification, writes: writes, change: entry.action.pendingChanges.first ?? nil, proposed: proposed,
       by: entry.author, electorate: try electorate(of: specification), at: revision, time)
+    record.specification.isTaskCancelled = specification.task.flatMap { tasks[$0]?.state } == .cancelled
     try proposals.insert(id, record)
     deadlines.set(.settleProposal(id), at: record.deadline)
   }

@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-// The action of an entry of version 12: a tag, a byte of flags, and the fields of that action
+// The action of an entry of version 12 or 15: a tag, a byte of flags, and the fields of that action
 // (`docs/internals/Encoding.md`, "Entries"). Give a new action a new tag, and a new optional field a new flag.
 extension Entry.Action {
   private enum Tag: UInt8 {
@@ -11,6 +11,9 @@ extension Entry.Action {
     case suspension = 5
     case erasure = 6
     case selectiveClaim = 7
+    case command = 8
+    case failedBound = 9
+    case questionPrune = 10
   }
 
   /// The optional terms of a write.
@@ -21,6 +24,7 @@ extension Entry.Action {
     static let copyEdit = Flags(rawValue: 1 << 1)
     static let verdicts = Flags(rawValue: 1 << 2)
     static let followers = Flags(rawValue: 1 << 3)
+    static let question = Flags(rawValue: 1 << 4)
 
     init(rawValue: UInt8) { self.rawValue = rawValue }
 
@@ -31,6 +35,7 @@ extension Entry.Action {
       if terms.copyEdit != nil { insert(.copyEdit) }
       if !terms.verdicts.isEmpty { insert(.verdicts) }
       if terms.settles != nil, !terms.followers.isEmpty { insert(.followers) }
+      if terms.question != nil { insert(.question) }
     }
   }
 
@@ -48,6 +53,18 @@ extension Entry.Action {
       terms.copyEdit?.encode(into: &writer, version: Entry.liveDocumentsVersion)
       if !terms.verdicts.isEmpty { writer.list(terms.verdicts) { $0.encode(into: &$1) } }
       if !terms.followers.isEmpty { writer.list(terms.followers) { $1.varint(UInt64($0)) } }
+      terms.question?.encode(into: &writer)
+    case .command(let command):
+      begin(.command)
+      command.encode(into: &writer)
+    case .failedBound(let key, let path, let current):
+      begin(.failedBound)
+      writer.string(key.name.string)
+      writer.path(path)
+      current.encode(into: &writer)
+    case .questionPrune(let time):
+      begin(.questionPrune)
+      writer.signed(time)
     case .failedCheck(let key, let path):
       begin(.failedCheck)
       writer.string(key.name.string)
@@ -71,7 +88,7 @@ extension Entry.Action {
       begin(.selectiveClaim)
       command.encode(into: &writer)
       writer.string(capability.string)
-    case .command, .conflict, .copies, .settingsChange, .notificationClaim, .agentSweep:
+    case .conflict, .copies, .settingsChange, .notificationClaim, .agentSweep:
       preconditionFailure("this action has an earlier version")
     }
   }
@@ -93,7 +110,13 @@ extension Entry.Action {
           try reader.revision("entry.followers")
         }
       }
+      if flags.contains(.question) { terms.question = try PlannedQuestion(from: &reader) }
       self = .write(command, terms)
+    case .command: self = .command(try Command(from: &reader))
+    case .failedBound:
+      let (key, path) = (try reader.key("bound.key"), try reader.path("bound.path"))
+      self = .failedBound(key, path, current: try StateValue(from: &reader))
+    case .questionPrune: self = .questionPrune(endedBy: try reader.signed("prune.ended_by"))
     case .failedCheck: self = .failedCheck(try reader.key("check.key"), try reader.path("check.path"))
     case .submission: self = .submission(try Command(from: &reader), try reader.pendingChanges())
     case .approval: self = .approval(try Command(from: &reader), try ApprovalPlan(from: &reader))
@@ -111,14 +134,17 @@ extension Entry.Action {
 
   private var fitsItsCommand: Bool {
     switch self {
-    case .write(let command, let terms): command.writesThatMayBeDocuments != nil && terms.needsTag
+    case .write(.task(.complete(let token, _, _, _), _), let terms):
+      terms.needsTag && terms.question.map { $0.question.task == token.task } ?? true
+    case .command(let command): command.namesItsTask
+    case .write(let command, let terms): terms.question == nil && command.writesThatMayBeDocuments != nil && terms.needsTag
     case .submission(.consensus(.propose(let specification, let writes, _), _), let changes):
       changes.count == 1 && changes[0] != nil && writes.isEmpty && specification.allowsChange
     case .submission(.question(.ask(let question, _), _), let changes): changes.count == question.choices.count
     case .selectiveClaim(.task(.claim, _), let capability):
       (try? AgentProfile.Change.check(capability: capability.string, "")) != nil
     case .approval(.consensus(.propose, _), _), .approval(.question(.ask, _), _): false
-    case .approval(.consensus, _), .approval(.question, _), .failedCheck, .copies, .erasure: true
+    case .approval(.consensus, _), .approval(.question, _), .failedCheck, .failedBound, .questionPrune, .copies, .erasure: true
     default: false
     }
   }

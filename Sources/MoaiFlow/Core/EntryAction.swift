@@ -19,6 +19,10 @@ extension Entry {
     indirect case settingsChange(Command, replacing: UInt64)
     /// Uses up the command ID of a request whose check has failed, and writes nothing (rule §4.20).
     indirect case failedCheck(StateKey, DocumentPath)
+    /// The same for an increment that would have left its bounds, with the number that it met.
+    indirect case failedBound(StateKey, DocumentPath, current: StateValue)
+    /// Removes the questions that have ended by a journal time (rule §9.11).
+    case questionPrune(endedBy: Int64)
     /// Opens a proposal with its change, or asks a question with one for each choice (rule §8.7).
     indirect case submission(Command, [PendingChange?])
     /// A vote, an answer or a decision that approves a change, with the planned result of that change.
@@ -46,11 +50,13 @@ package struct WriteTerms: Sendable, Hashable {
   package var verdicts: [SchemaVerdict] = []
   /// The keys that the write depends on, apart from those that it patches (rule §4.20).
   package var checks: [KeyRevision] = []
+  /// The question that a completion asks (rule §9.21).
+  var question: PlannedQuestion?
 }
 
 extension WriteTerms {
-  /// Whether only an entry of ``Entry/taggedVersion`` can hold the terms.
-  var needsTag: Bool { !checks.isEmpty || !followers.isEmpty }
+  /// Whether only an entry of ``Entry/taggedVersion`` or later can hold the terms.
+  var needsTag: Bool { !checks.isEmpty || !followers.isEmpty || question != nil }
 }
 
 extension Entry.Action {
@@ -68,7 +74,7 @@ extension Entry.Action {
       command
     case .erasure(let erasure): .journal(.trim(to: erasure.horizon))
     case .conflict(let conflict): .state(.write(conflict.checks))
-    case .copies, .failedCheck, .notificationClaim, .agentSweep: .journal(.tick)
+    case .copies, .failedCheck, .failedBound, .questionPrune, .notificationClaim, .agentSweep: .journal(.tick)
     }
   }
 
@@ -78,7 +84,7 @@ extension Entry.Action {
     case .write(_, let terms): terms.copyEdit
     case .conflict(let conflict): conflict.copyEdit
     case .copies(_, let edit): edit
-    case .command, .settingsChange, .failedCheck, .submission, .approval, .selectiveClaim, .erasure, .notificationClaim,
+    case .command, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .approval, .selectiveClaim, .erasure, .notificationClaim,
       .agentSweep:
       nil
     }
@@ -103,7 +109,7 @@ extension Entry.Action {
     switch self {
     case .write(_, let terms): terms.settles
     case .conflict(let conflict): conflict.replaces
-    case .command, .copies, .settingsChange, .failedCheck, .submission, .approval, .selectiveClaim, .erasure,
+    case .command, .copies, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .approval, .selectiveClaim, .erasure,
       .notificationClaim,
       .agentSweep:
       nil
@@ -115,6 +121,8 @@ extension Entry.Action {
 
   /// The changes that the entry submits for approval.
   var pendingChanges: [PendingChange?] { if case .submission(_, let changes) = self { changes } else { [] } }
+  /// The question that the entry asks beside a completion.
+  var completionQuestion: PlannedQuestion? { if case .write(_, let terms) = self { terms.question } else { nil } }
   var claimedCapability: UTF8String? { if case .selectiveClaim(_, let capability) = self { capability } else { nil } }
   var approvalPlan: ApprovalPlan? { if case .approval(_, let plan) = self { plan } else { nil } }
 }

@@ -32,6 +32,8 @@ extension Entry {
   private static let renewalVersion: UInt64 = 13
   /// The version that marks an entry with a ``GhostUpdate``. The update and the entry's own version follow it.
   private static let ghostsVersion: UInt64 = 14
+  /// Like ``taggedVersion``, for the tags and fields that release de6dcbf1 would report as damage.
+  static let taskQuestionsVersion: UInt64 = 15
 
   /// The most bytes that an entry has beside its command.
   static let frameBytes = 336
@@ -56,7 +58,7 @@ extension Entry {
     writer.fixed64(id.high)
     writer.fixed64(id.low)
     writer.fixed64(requestHash)
-    if version == Entry.taggedVersion {
+    if version >= Entry.taggedVersion {
       action.encodeTagged(into: &writer)
       return writer.bytes
     }
@@ -83,7 +85,7 @@ extension Entry {
     if renewsKeys { version = try reader.varint("entry.version") }
     let ghosts = version == Entry.ghostsVersion ? try GhostUpdate.decode(from: &reader) : nil
     if ghosts != nil { version = try reader.varint("entry.version") }
-    guard version <= Entry.taggedVersion, version != Entry.largeSwarmVersion else {
+    guard version <= Entry.taggedVersion || version == Entry.taskQuestionsVersion, version != Entry.largeSwarmVersion else {
       throw reader.failure(.unknownVersion(version), "entry.version")
     }
     let author = try reader.agent("entry.author")
@@ -92,9 +94,12 @@ extension Entry {
     let hash = try reader.fixed64("entry.request_hash")
     var failureCause: FailureCause?
     var action: Action
-    if version == Entry.taggedVersion {
+    if version >= Entry.taggedVersion {
       action = try Action(taggedFrom: &reader)
       try reader.finish("entry")
+      guard action.version == version else {
+        throw reader.failure(.notCanonical("such an entry cannot have version \(version)"), "entry.version")
+      }
     } else {
       action = try Action(by: author, version: version, from: &reader, failureCause: &failureCause)
     }
@@ -150,6 +155,7 @@ extension Entry.Action {
 
   /// The oldest version that can express the action.
   var version: UInt64 {
+    if completionQuestion != nil { return Entry.taskQuestionsVersion }
     if case .write(_, let terms) = self, terms.needsTag { return Entry.taggedVersion }
     if coversRun { return Entry.liveDocumentsVersion }
     switch self {
@@ -161,7 +167,9 @@ extension Entry.Action {
     case .copies(.suspend, _): return Entry.taggedVersion
     case .copies, .agentSweep: return Entry.copyRulesVersion
     case .settingsChange: return Entry.settingsChangeVersion
-    case .failedCheck, .submission, .approval, .selectiveClaim, .erasure: return Entry.taggedVersion
+    case .failedBound, .questionPrune: return Entry.taskQuestionsVersion
+    case .submission(let command, _): return max(command.version, Entry.taggedVersion)
+    case .failedCheck, .approval, .selectiveClaim, .erasure: return Entry.taggedVersion
     case .notificationClaim: return 0
     }
   }
@@ -171,6 +179,7 @@ extension Entry.Action {
   /// - Parameter command: the action's released command.
   fileprivate func allows(_ version: UInt64, as command: Command) -> Bool {
     if case .settingsChange = self { return !command.canHaveTerms }
+    if command.namesItsTask { return false }
     guard version == Entry.liveDocumentsVersion else { return !command.needsLiveVersion && command.allows(version) }
     return coversRun || command.needsLiveVersion || command.allowsLargeValues
   }
@@ -183,7 +192,7 @@ extension Entry.Action {
     case .write(_, let terms): verdicts = terms.verdicts
     case .conflict(let recorded): conflict = recorded
     case .copies(let command, _): copyCommand = command
-    case .command, .settingsChange, .failedCheck, .submission, .approval, .selectiveClaim, .erasure, .notificationClaim,
+    case .command, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .approval, .selectiveClaim, .erasure, .notificationClaim,
       .agentSweep:
       break
     }
@@ -277,6 +286,15 @@ extension Command {
     return settings.limits.valueBytes > SwarmLimits.releasedValueBytes
   }
 
+  /// Whether it is a question or a proposal that belongs to a task.
+  var namesItsTask: Bool {
+    switch self {
+    case .question(.ask(let question, _), _): question.task != nil
+    case .consensus(.propose(let specification, _, _), _): specification.task != nil
+    default: false
+    }
+  }
+
   var addsTasks: Bool {
     switch self {
     case .task(.create, _), .task(.begin, _), .task(.plan, _): true
@@ -341,6 +359,7 @@ extension Command {
 
   /// The oldest version that can express the command, so that older hubs can read it if possible.
   var version: UInt64 {
+    if namesItsTask { return Entry.taskQuestionsVersion }
     if needsLiveVersion || allowsLargeValues { return Entry.liveDocumentsVersion }
     if needsGuessesVersion { return Entry.guessesVersion }
     if writesThatMayBeDocuments?.contains(where: { $0.document != nil }) == true { return Entry.documentRulesVersion }

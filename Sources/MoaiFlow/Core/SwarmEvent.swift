@@ -56,6 +56,7 @@ extension SwarmState {
     switch outcome.result {
     case .task(.claimed(let claimed)): events.append(.tasksClaimed(claimed.map(\.task)))
     case .reservation(.reserved(let token, _)): events.append(.reserved(token))
+    case .task(.moved(_, .cancelled)): events += questions.ended(at: revision).map(SwarmEvent.questionEnded)
     case .question(.ended(let id)): events.append(.questionEnded(id))
     case .consensus(.voted(let id, .open)): events.append(.voted(id))
     case .message(.received): events.append(.messagesReceived)

@@ -22,7 +22,7 @@ extension Outcome.Result {
     case .task(.completed(_, let keys)): keys.map(\.key)
     case .refused(.state(let refusal)), .replica(.kept(.state(let refusal))): [refusal.key]
     case .refused(.document(.conflict(let merge))): merge.conflicts.compactMap(\.key)
-    case .refused(.document(.checkFailed(let key, _))): [key]
+    case .refused(.document(.checkFailed(let key, _))), .refused(.document(.outOfBounds(let key, _, _))): [key]
     default: []
     }
   }
@@ -38,6 +38,7 @@ extension Refusal {
       let conflicts = merge.conflicts.map(\.redacted)
       return .document(.conflict(RefusedMerge(id: merge.id, conflicts: conflicts, conflictCount: merge.conflictCount)))
     case .document(.checkFailed(let key, _)): return .document(.checkFailed(key, .root))
+    case .document(.outOfBounds(let key, _, _)): return .document(.outOfBounds(key, .root, current: .null))
     case .copy(.invalidEdit(let key, _)): return .copy(.invalidEdit(key, Refusal.erasedDetails))
     case .reservation(.taken(let taken)):
       return .reservation(

@@ -21,12 +21,15 @@ package struct TrimReport: Sendable, Hashable {
   /// The IDs of the open proposals and questions with a change, which holds the values that its author had seen.
   package let openProposals: [String]
   package let openQuestions: [String]
+  /// The IDs of the ended questions, whose text and answer stay until they are pruned.
+  package var endedQuestions: [String] = []
 
   package static let form = JSONRecord<TrimReport>(
     .field("swarm", \.swarm, .string), .field("horizon", \.horizon, .integer), .field("entries", \.entries, .integer),
     .field("kept_conflicts", \.keptConflicts, .list(KeptConflict.form.form)),
     .field("open_proposals", \.openProposals, .list(.string)), .field("open_questions", \.openQuestions, .list(.string))
   ) { TrimReport(swarm: $0, horizon: $1, entries: $2, keptConflicts: $3, openProposals: $4, openQuestions: $5) }
+  .adding(\.endedQuestions) { .some("ended_questions", $0, .string) }
 }
 
 extension SwarmMachine {
@@ -38,6 +41,6 @@ extension SwarmMachine {
     let questions = core.questions.open.filter { core.questions[$0]?.changes.isEmpty == false }
     return TrimReport(
       swarm: name.description, horizon: horizon, entries: horizon - previousHorizon, keptConflicts: kept,
-      openProposals: proposals.sorted().map(\.description), openQuestions: questions.sorted().map(\.description))
+      openProposals: proposals.sorted().map(\.description), openQuestions: questions.sorted().map(\.description), endedQuestions: core.questions.ended(by: .max).sorted().map(\.description))
   }
 }

@@ -138,8 +138,12 @@ extension SwarmMachine {
       return .known(Outcome(revision: 0, result: .refused(.state(error))))
     }
     let command: Command
+    let question: PlannedQuestion?
     do throws(SwarmError) {
       command = try plan(fixed, &past)
+      question = try request.question.map { asked throws(SwarmError) in
+        try plan(asked, by: request.author, &past, in: "/ask")
+      }
     } catch {
       throw answer(to: id, by: request.author, after: error)
     }
@@ -150,7 +154,9 @@ extension SwarmMachine {
     let entry = Entry(author: request.author, via: request.via, id: id, requestHash: hash, command: command)
       .reportingLosses()
     switch request.stage {
-    case .planned(let terms): return .new(entry.planned(as: Entry.Action(command, terms: terms)))
+    case .planned(var terms):
+      terms.question = question
+      return .new(entry.planned(as: Entry.Action(command, terms: terms)))
     case .conflicted(let conflict): return .new(entry.planned(as: .conflict(conflict)))
     case .replacingSettings(let old): return .new(entry.planned(as: .settingsChange(command, replacing: old)))
     case .proposing(let change): return .new(entry.planned(as: .submission(command, [change])))

@@ -1,47 +1,32 @@
 import MoaiCRDT
 
-/// Asks a person a question, and optionally waits for the answer. A retry with the same ID waits for the same question.
+/// Asks a person a question, and optionally waits for the answer.
+///
+/// A retry with the same ID waits for the same question. So does a question with a name that its task has used.
 struct AskOperation: LocalOperation {
-  private let question: Question
-  private let writes: [[WriteRequest]]
+  private var asked: QuestionRequest
   private let author: AgentID
   private let via: AgentID?
   private let id: CommandID
   private let hash: UInt64
   private var past = PastValues()
-  /// One for each choice, or none if all writes are plain.
-  private var changes: [PendingChange?] = []
   /// Set once the question is in the journal.
   private var waiting: ReadOperation<QuestionStatus>?
 
   static let hasWritten = true
   var agent: AgentID? { author }
 
-  /// - Parameter writes: one list per choice, in the same order.
-  init(
-    _ question: Question, onAnswer writes: [[WriteRequest]], by author: AgentID, via: AgentID?, id: CommandID
-  ) {
-    (self.question, self.author, self.via, self.id) = (question, author, via, id)
-    self.writes = writes.allSatisfy(\.isEmpty) ? [] : writes
-    var writer = ByteWriter()
-    question.encode(into: &writer)
-    for one in self.writes { writer.fixed64(Request(author: author, body: .write(one)).hash()) }
-    hash = writer.bytes.stableHash
+  init(_ asked: QuestionRequest, by author: AgentID, via: AgentID?, id: CommandID) {
+    (self.asked, self.author, self.via, self.id) = (asked, author, via, id)
+    hash = asked.hash(by: author)
   }
 
-  /// Prepares the changes of the choices that have a document write or a check. Call it before the first step.
+  /// Call it before the first step.
   mutating func prepareChanges(in swarm: Swarm) async throws(SwarmError) {
-    guard writes.contains(where: \.needsSnapshots), try await !swarm.hasOutcome(id, by: author, hash: hash) else {
-      return
-    }
-    for (choice, writes) in zip(question.choices, writes) {
-      let field = AskOperation.field(of: choice)
-      changes.append(writes.needsSnapshots ? try await swarm.pendingChange(of: writes, by: author, field: field) : nil)
-    }
-  }
-
-  private static func field(of choice: String) -> String {
-    "\(JSONPointer.root.appending("on_answer").appending(choice))"
+    guard asked.writes.contains(where: \.needsSnapshots), try await !swarm.hasOutcome(id, by: author, hash: hash),
+      try await swarm.drive(ReadOperation { [question = asked.question] in $0.core.earlierQuestion(like: question) == nil })
+    else { return }
+    asked = try await swarm.preparing(asked, by: author)
   }
 
   mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
@@ -54,32 +39,15 @@ struct AskOperation: LocalOperation {
     case .begun, .read, .woken, .timedOut, .abandoned: break
     }
     if let stopped = swarm.stopped { throw stopped }
+    if let earlier = swarm.core.earlierQuestion(like: asked.question) { return try wait(for: earlier.id, in: &swarm) }
     if let first = swarm.core.outcome(of: id, by: author, requestHash: hash) { return try wait(for: first, in: &swarm) }
-    try checkPerson(in: swarm)
-    var planned: [[KeyWrite]] = []
-    for (choice, writes) in zip(question.choices, writes) {
-      let plain = writes.needsSnapshots ? [] : writes
-      planned.append(try swarm.plan(plain, &past, in: AskOperation.field(of: choice), isDeferred: true))
-    }
+    // The earlier question has been forgotten since the changes were left unprepared.
+    guard !asked.changes.isEmpty || !asked.writes.contains(where: \.needsSnapshots) else { throw .busy }
+    let planned = try swarm.plan(asked, by: author, &past)
     guard past.isComplete else { return .read }
-    let command = Command.question(.ask(question, writes: planned), swarm.epoch)
+    let command = Command.question(.ask(planned.question, writes: planned.writes), swarm.epoch)
     let entry = Entry(author: author, via: via, id: id, requestHash: hash, command: command)
-    return .append(changes.isEmpty ? entry : entry.planned(as: .submission(command, changes)))
-  }
-
-  /// Rejects an addressee that could never answer (rule §9.11).
-  private func checkPerson(in swarm: SwarmMachine) throws(SwarmError) {
-    guard let person = question.person else { return }
-    guard person != author else {
-      throw .invalid(
-        field: "/person", "cannot be the agent that asks the question; name another person, or omit the field")
-    }
-    guard swarm.core.roster.isPerson(person) else {
-      throw .invalid(
-        field: "/person",
-        "\(person) is a registered agent, which cannot answer; name a person, or register it with the capability 'person'"
-      )
-    }
+    return .append(planned.changes.isEmpty ? entry : entry.planned(as: .submission(command, planned.changes)))
   }
 
   mutating func read(_ journal: ReplayableJournal) async throws(SwarmError) { try await past.read(journal) }
@@ -88,12 +56,21 @@ struct AskOperation: LocalOperation {
     for outcome: Outcome, in swarm: inout SwarmMachine
   ) throws(SwarmError) -> OperationStep<QuestionStatus> {
     switch outcome.result {
-    case .question(.asked(let question)):
-      waiting = question.waitingForEnd
-      return try waiting?.step(.begun, in: &swarm) ?? .read
+    case .question(.asked(let question)): return try wait(for: question, in: &swarm)
     case .refused(let refusal): throw .refused(refusal)
     default: preconditionFailure("a question is answered with its id")
     }
+  }
+
+  private mutating func wait(
+    for question: QuestionID, in swarm: inout SwarmMachine
+  ) throws(SwarmError) -> OperationStep<QuestionStatus> {
+    // The swarm keeps only the latest questions, but a task keeps the outcomes of its own.
+    if swarm.core.questions[question] == nil, let earlier = swarm.core.earlierQuestion(like: asked.question) {
+      return .done(earlier.status(of: asked.question, by: author, at: swarm.core.revision))
+    }
+    waiting = question.waitingForEnd
+    return try waiting?.step(.begun, in: &swarm) ?? .read
   }
 }
 

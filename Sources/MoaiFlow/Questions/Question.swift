@@ -13,6 +13,15 @@ public struct Question: Sendable, Hashable {
   public var timeoutMilliseconds: Int64
   /// The answer that counts if nobody gives one in time; nil: there is none then.
   public var fallback: String?
+  /// The task that the question belongs to. A worker sets it for the questions that its handler asks in the task's swarm.
+  public var task: TaskID?
+  /// Makes the question unique within its ``task``, in 1 to 128 bytes (rule §9.21).
+  ///
+  /// Asking again under the name returns the first question or its outcome, whatever the new writes are. Cancelling the
+  /// task withdraws the question.
+  public var name: String?
+  /// Only a stored question has it.
+  var isTaskCancelled = false
 
   public init(
     _ text: String, choices: [String] = [], person: AgentID? = nil, role: String? = nil,
@@ -21,6 +30,15 @@ public struct Question: Sendable, Hashable {
     (self.text, self.choices, self.person, self.role) = (text, choices, person, role)
     timeoutMilliseconds = timeout.milliseconds
     self.fallback = fallback
+  }
+
+  /// A question that its task asks at most once. See ``name``.
+  public init(
+    _ text: String, name: String, choices: [String] = [], person: AgentID? = nil, role: String? = nil,
+    timeout: Duration = .seconds(86_400), fallback: String? = nil
+  ) {
+    self.init(text, choices: choices, person: person, role: role, timeout: timeout, fallback: fallback)
+    self.name = name
   }
 
   /// What became of a question.
@@ -50,7 +68,7 @@ public struct Question: Sendable, Hashable {
 /// A question as it stands.
 public struct QuestionStatus: Sendable, Hashable {
   public let id: QuestionID
-  public let question: Question
+  public private(set) var question: Question
   /// Who asks.
   public let agent: AgentID
   /// Milliseconds since 1970 of journal time; so is the deadline.
@@ -64,6 +82,12 @@ public struct QuestionStatus: Sendable, Hashable {
   public let revision: Revision
 
   public var state: Question.State { end?.state ?? .open }
+
+  /// Whether the question's task was cancelled while it was open, and has not been requeued.
+  public internal(set) var isTaskCancelled: Bool {
+    get { question.isTaskCancelled }
+    set { question.isTaskCancelled = newValue }
+  }
 }
 
 /// Questions in the order in which they were asked.
@@ -81,6 +105,7 @@ extension Question {
   static let choiceLimit = 16
   static let choiceBytes = 200
   static let roleBytes = 128
+  static let nameBytes = 128
   public static let timeoutRange: ClosedRange<Int64> = 1_000...2_592_000_000
 
   /// Refuses what nobody may ask, naming the field.
@@ -108,6 +133,9 @@ extension Question {
     {
       throw .invalid(field: "/role", "must have 1 to \(Question.roleBytes) bytes, and no control characters")
     }
+    if let name, !(1...Question.nameBytes ~= name.utf8.count) || name.unicodeScalars.contains(where: { $0.value < 32 }) {
+      throw .invalid(field: "/name", "must have 1 to \(Question.nameBytes) bytes, and no control characters")
+    }
     guard Question.timeoutRange ~= timeoutMilliseconds else {
       let range = Question.timeoutRange
       throw .invalid(
@@ -133,6 +161,13 @@ extension [String] {
 
 extension Question {
   func encode(into writer: inout ByteWriter) {
+    // No question has an empty text, so that marks one with a task.
+    if let task {
+      writer.string("")
+      writer.task(task)
+      writer.string(name ?? "")
+      writer.bool(isTaskCancelled)
+    }
     writer.string(text)
     writer.count(choices.count)
     for choice in choices { writer.string(choice) }
@@ -144,6 +179,13 @@ extension Question {
 
   init(from reader: inout ByteReader) throws(DecodingFailure) {
     self.init(try reader.string("question.text", limit: Question.textBytes))
+    if text.isEmpty {
+      task = try reader.task("question.task")
+      let name = try reader.string("question.name", limit: Question.nameBytes)
+      self.name = name.isEmpty ? nil : name
+      isTaskCancelled = try reader.bool("question.task_cancelled")
+      text = try reader.string("question.text", limit: Question.textBytes)
+    }
     for _ in 0..<(try reader.count("question.choices", bytesPerElement: 2, limit: Question.choiceLimit)) {
       choices.append(try reader.string("question.choice", limit: Question.choiceBytes))
     }

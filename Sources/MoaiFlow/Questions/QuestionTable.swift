@@ -8,7 +8,7 @@ struct QuestionTable: Sendable {
   static let byteLimit = 16 << 20
 
   struct Record: Sendable, Hashable {
-    let question: Question
+    var question: Question
     /// What is written with an answer, in the order of the choices; empty once it has ended.
     var writes: [[KeyWrite]]
     /// The choices' changes, in the same order. Such a choice has no ``writes``. Empty if there is no change.
@@ -57,12 +57,33 @@ struct QuestionTable: Sendable {
 
   // MARK: Changing
 
-  mutating func insert(_ id: QuestionID, _ record: Record) throws(QuestionRefusal) {
+  func requireRoom(for record: Record) throws(QuestionRefusal) {
     guard open.count < QuestionTable.limit, openBytes + record.weight <= QuestionTable.byteLimit else {
       throw .tooMany(limit: QuestionTable.limit)
     }
+  }
+
+  mutating func insert(_ id: QuestionID, _ record: Record) {
     put(record, id)
     dirty.insert(id)
+  }
+
+  /// Marks the open questions of a task. O(open questions)
+  mutating func markTask(_ task: TaskID, isCancelled: Bool, at revision: Revision) {
+    for id in open where records[id]?.question.task == task && records[id]?.question.isTaskCancelled != isCancelled {
+      records[id]?.question.isTaskCancelled = isCancelled
+      records[id]?.revision = revision
+      dirty.insert(id)
+    }
+  }
+
+  /// Returns the number of removed questions.
+  mutating func prune(endedBy time: Int64) -> Int {
+    let pruned = ended(by: time)
+    for id in pruned { records[id] = nil }
+    ended.removeAll { [records] in records[$0] == nil }
+    dirty.formUnion(pruned)
+    return pruned.count
   }
 
   private mutating func put(_ record: Record, _ id: QuestionID) {
@@ -94,9 +115,7 @@ struct QuestionTable: Sendable {
       guard let record = records[id], record.revision <= horizon, let end = record.end,
         end.reason?.redacted != end.reason
       else { continue }
-      records[id]?.end = Question.End(
-        state: end.state, answer: end.answer, person: end.person, time: end.time, isApplied: end.isApplied,
-        reason: end.reason?.redacted)
+      records[id]?.end = end.redacted
       dirty.insert(id)
     }
   }
@@ -109,6 +128,12 @@ struct QuestionTable: Sendable {
       records[id].flatMap { $0.author == author && $0.end?.state != .withdrawn ? (id, $0) : nil }
     }
   }
+
+  /// The kept questions that have ended by a journal time.
+  func ended(by time: Int64) -> [QuestionID] { ended.filter { records[$0]?.end?.time ?? .max <= time } }
+
+  /// The questions that the latest entry has ended.
+  func ended(at revision: Revision) -> [QuestionID] { ended.reversed().prefix { records[$0]?.revision == revision } }
 
   func page(open isOpen: Bool?, after: QuestionID?, limit: Int, at revision: Revision) -> QuestionPage {
     let ids = records.keys.filter { id in

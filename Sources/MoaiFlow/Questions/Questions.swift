@@ -42,7 +42,10 @@ public struct QuestionDesk: Sendable {
     (self.connection, self.agent, self.via) = (connection, agent, via)
   }
 
-  /// Asks, and goes on; or waits for the answer.
+  /// Asks a person a question, and optionally waits for the answer.
+  ///
+  /// In a worker's handler, the question records its task. Give it a ``Question/name`` there, so that a retried task does
+  /// not ask twice.
   ///
   /// - Parameters:
   ///   - question: the question to ask.
@@ -55,33 +58,22 @@ public struct QuestionDesk: Sendable {
     _ question: Question, onAnswer writes: [String: [WriteRequest]] = [:], waiting limit: Duration = .zero,
     id: CommandID? = nil
   ) async throws(SwarmError) -> QuestionStatus {
-    let byChoice = Dictionary(uniqueKeysWithValues: writes.map { (UTF8String($0.key), $0.value) })
-    return try await ask(question, byChoice: byChoice, waiting: limit, id: id)
+    try await TaskAttempt.addingTask(to: question, at: \.task, isOptional: question.name == nil) {
+      question throws(SwarmError) in
+      try await ask(try QuestionRequest(question, byChoice: writes.byExactChoice), waiting: limit, id: id)
+    }
   }
 
-  /// The same where choices may differ only in their Unicode form: a dictionary by `String` holds one of them (rule §1.2).
-  package func ask(
-    _ question: Question, byChoice writes: [UTF8String: [WriteRequest]], waiting limit: Duration, id: CommandID?
-  ) async throws(SwarmError) -> QuestionStatus {
-    try question.check()
-    if let other = writes.keys.sorted().first(where: { question.choices.index(of: $0.string) == nil }) {
-      let field = JSONPointer.root.appending("on_answer").appending(other.string)
-      throw .invalid(field: "\(field)", "must be one of the choices")
-    }
+  package func ask(_ asked: QuestionRequest, waiting limit: Duration, id: CommandID?) async throws(SwarmError)
+    -> QuestionStatus
+  {
     let operation = SwarmOperation<QuestionStatus>(
       runLocally: { swarm throws(SwarmError) in
-        var ask = AskOperation(
-          question, onAnswer: question.choices.map { writes[UTF8String($0)] ?? [] }, by: agent, via: via,
-          id: id ?? swarm.options.makeCommandID())
+        var ask = AskOperation(asked, by: agent, via: via, id: id ?? swarm.options.makeCommandID())
         try await ask.prepareChanges(in: swarm)
         return try await swarm.drive(ask, waiting: limit, clock: swarm.options.clock)
       },
-      request: {
-        var fields = Question.form.fields(of: question)
-        let byChoice = writes.reduce(StateObject.empty) { $0.setting($1.key, to: .array($1.value.map(\.json))) }
-        if !writes.isEmpty { fields.add("on_answer", .object(byChoice)) }
-        return RemoteRequest.post("questions", by: agent, fields).with(id)
-      }, decode: { .init(value: try QuestionStatus.form.read($0)) }, timeout: limit, isCancellable: false)
+      request: { RemoteRequest.post("questions", by: agent, asked.fields).with(id) }, decode: { .init(value: try QuestionStatus.form.read($0)) }, timeout: limit, isCancellable: false)
     return try await connection.run(
       operation.polling(followUp: { .get("questions", "\($0.id)") }, while: { $0.end == nil }))
   }
@@ -117,6 +109,32 @@ public struct QuestionDesk: Sendable {
   @discardableResult
   public func withdraw(_ question: QuestionID, id: CommandID? = nil) async throws(SwarmError) -> QuestionStatus {
     try await end(.withdraw(question), question, id)
+  }
+
+  /// Removes the questions that have ended by a time, and returns their number. A hub requires the admin role.
+  ///
+  /// Their text stays in the history until a trim. A task keeps the answers to its named questions until it is pruned.
+  ///
+  /// - Parameters:
+  ///   - time: in milliseconds since 1970.
+  ///   - dryRun: if true, the questions are only counted.
+  ///   - id: makes a retry safe, because a command with the same ID is applied once.
+  @discardableResult
+  public func prune(endedBy time: Int64, dryRun: Bool = false, id: CommandID? = nil) async throws(SwarmError) -> Int {
+    let fields = WireFields(["ended_by": StateValue(Timestamp(milliseconds: time).rfc3339), "dry_run": .bool(dryRun)])
+    let operation = SwarmOperation<Int>(
+      runLocally: { swarm throws(SwarmError) in
+        if dryRun { return try await swarm.drive(ReadOperation { $0.core.questions.ended(by: time).count }) }
+        let entry = Entry(
+          author: agent, via: via, id: id ?? swarm.options.makeCommandID(), requestHash: UInt64(bitPattern: time),
+          action: .questionPrune(endedBy: time))
+        guard case .task(.pruned(let count)) = try await swarm.submit(entry).get().outcome.accepted() else {
+          swarm.mismatch()
+        }
+        return count
+      }, request: { RemoteRequest.post("questions", "prune", by: agent, fields).with(id) },
+      decode: { .init(value: try $0.count("questions")) }, timeout: .zero, isCancellable: false)
+    return try await connection.run(operation)
   }
 
   private func end(

@@ -8,11 +8,9 @@ extension SwarmState {
     let author = entry.author
     switch command {
     case .ask(let question, let writes):
-      let id = QuestionID(epoch: epoch, revision: revision)
-      let changes = entry.action.pendingChanges
-      try questions.insert(id, .init(question, writes: writes, changes: changes, by: author, at: revision, time))
-      deadlines.set(.settleQuestion(id), at: questions[id]?.deadline)
-      return (.asked(id), [])
+      if let earlier = earlierQuestion(like: question) { return (.asked(earlier.id), []) }
+      let planned = PlannedQuestion(question: question, writes: writes, changes: entry.action.pendingChanges)
+      return (.asked(open(try record(of: planned, by: author), in: epoch)), [])
     case .answer(let id, let answer):
       let record = try openQuestion(id)
       guard time < record.deadline else { throw QuestionRefusal.over(id) }
@@ -29,6 +27,34 @@ extension SwarmState {
       let answer = record.question.fallback
       return (.ended(id), try end(id, record, .expired, answer, by: entry, in: &transaction, expired: expired))
     }
+  }
+
+  /// The record of a new question.
+  ///
+  /// - Throws: the question's refusal. Nothing has changed then.
+  func record(of planned: PlannedQuestion, by author: AgentID) throws -> QuestionTable.Record {
+    var question = planned.question
+    try requireRoom(forNamed: question, by: author)
+    question.isTaskCancelled = question.task.flatMap { tasks[$0]?.state } == .cancelled
+    let record = QuestionTable.Record(
+      question, writes: planned.writes, changes: planned.changes, by: author, at: revision, time)
+    try questions.requireRoom(for: record)
+    return record
+  }
+
+  @discardableResult
+  mutating func open(_ record: QuestionTable.Record, in epoch: Epoch) -> QuestionID {
+    let id = QuestionID(epoch: epoch, revision: revision)
+    questions.insert(id, record)
+    deadlines.set(.settleQuestion(id), at: record.deadline)
+    noteInTask(id, record.question)
+    return id
+  }
+
+  mutating func close(_ id: QuestionID, _ end: Question.End) {
+    if let question = questions[id]?.question { noteInTask(end, of: id, question) }
+    questions.end(id, end, at: revision)
+    deadlines.set(.settleQuestion(id), at: nil)
   }
 
   private func openQuestion(_ id: QuestionID) throws(QuestionRefusal) -> QuestionTable.Record {
@@ -56,8 +82,7 @@ extension SwarmState {
     let end = Question.End(
       state: state, answer: answer, person: state == .answered ? entry.author : nil, time: time,
       isApplied: execution.isApplied, reason: execution.reason)
-    questions.end(id, end, at: revision)
-    deadlines.set(.settleQuestion(id), at: nil)
+    close(id, end)
     return execution.changes
   }
 }

@@ -28,6 +28,12 @@ public struct Request: Sendable, Hashable {
   package var demands: [RevisionPrecondition] = []
   /// True if the body was derived from the current state. A retry is then recognized by its ID and form alone.
   package var isWorkedOut = false
+  /// The question that a completion asks.
+  package var question: QuestionRequest? {
+    get { boxedQuestion?.value }
+    set { boxedQuestion = newValue.map { .value($0) } }
+  }
+  private var boxedQuestion: Boxed<QuestionRequest>?
   var stage = Stage.submitted
 
   /// How far the swarm has prepared a request with documents, schemas, a copy's edit or one policy.
@@ -145,9 +151,10 @@ extension Request {
       command.encode(into: &writer)
     case .consensus(let command, let writes):
       writer.byte(8)
-      command.encode(into: &writer)
+      command.withoutTask.encode(into: &writer)
       for write in writes { write.encode(into: &writer) }
     }
+    if let question, !isWorkedOut { writer.fixed64(question.hash(by: author)) }
     if let form { writer.string(form) }
     for demand in demands { demand.encode(into: &writer) }
     var hash = StableHash()

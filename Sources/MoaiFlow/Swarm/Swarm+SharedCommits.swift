@@ -33,7 +33,8 @@ extension Swarm {
     guard (try? requireCurrent()) != nil else { return (requests.map { _ in nil }, nil) }
     for author in Set(requests.map(\.author)).sorted() { await hearReader(author) }
     return await commitIfIdle {
-      let queued = requests.map { request in
+      let queued = requests.map { request -> Queued? in
+        guard request.question == nil else { return nil }
         var operation = RequestOperation(request, id: request.id ?? options.makeCommandID())
         return queueFirstEntry(of: &operation)
       }

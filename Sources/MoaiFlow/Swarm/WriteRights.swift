@@ -39,7 +39,7 @@ extension Entry {
   var affectedKeys: [StateKey] {
     // An approved change has its author's rights, which were checked when it was submitted, or those of the person.
     if let plan = action.approvalPlan { return plan.author == author ? plan.writes.stateKeys : [] }
-    return keysOfCommand + action.pendingChanges.flatMap { $0?.keys ?? [] }
+    return keysOfCommand + (action.completionQuestion?.keys ?? []) + action.pendingChanges.flatMap { $0?.keys ?? [] }
   }
 
   private var keysOfCommand: [StateKey] {

@@ -6,6 +6,8 @@ public struct CompletionRequest: Sendable, Hashable {
   public var result: StateValue?
   public var writes: [WriteRequest]
   public var messages: [OutgoingMessage]
+  /// Only a hub sets it, for the workers of other clients.
+  package var question: QuestionRequest?
 
   public init(
     _ token: LeaseToken, result: StateValue? = nil, writes: [WriteRequest] = [], messages: [OutgoingMessage] = []
@@ -60,10 +62,12 @@ extension TaskAllocator {
       throw .invalid(field: "/completions", "must have at least one completion, and at most \(ListLimit.completions)")
     }
     let requests = completions.enumerated().map { index, completion in
-      Request(
+      var request = Request(
         author: agent, via: via, id: id?.attempt(index),
         form: formPrefix.map { "\($0)\(completion.token.task)/complete" },
         body: .task(completion.command, writes: completion.writes))
+      request.question = completion.question
+      return request
     }
     let operation = SwarmOperation<BatchReceipt>(
       runLocally: { swarm throws(SwarmError) in

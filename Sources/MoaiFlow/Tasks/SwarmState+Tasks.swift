@@ -68,7 +68,10 @@ extension SwarmState {
       }
       try tasks.requireHeld(token, by: entry.author)
       let mail = try plan(messages, by: entry)
+      let asked = entry.action.completionQuestion.flatMap { earlierQuestion(like: $0.question) == nil ? $0 : nil }
+      let question = try asked.map { try record(of: $0, by: entry.author) }
       let (keys, changes) = try write(writes, in: &transaction, expired: expired)
+      if let question { open(question, in: epoch) }
       send(messages, mail, by: entry.author, of: epoch)
       let completion = TaskCompletion(
         agent: entry.author, token: token, keys: keys, requestHash: entry.requestHash)
@@ -82,9 +85,13 @@ extension SwarmState {
             token, by: entry.author, reason: reason, retry: retry, after: after, moment, &deadlines)), []
       )
     case .release(let token): return (.task(try tasks.release(token, by: entry.author, moment, &deadlines)), [])
-    case .requeue(let task): return (.task(try tasks.requeue(task, moment, &deadlines)), [])
+    case .requeue(let task):
+      let outcome = try tasks.requeue(task, moment, &deadlines)
+      noteRequeue(of: task)
+      return (.task(outcome), [])
     case .cancel(let task):
       let outcome = try tasks.cancel(task, moment, &deadlines)
+      noteCancellation(of: task)
       expireTasks(after: entry)
       return (.task(outcome), [])
     case .note(let task, let text):

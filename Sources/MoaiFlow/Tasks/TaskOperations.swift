@@ -117,10 +117,13 @@ extension SwarmOperation {
 
   /// Adds a task, changes its state, or writes under its lease.
   package static func task(
-    _ command: TaskCommand, writes: [WriteRequest] = [], by agent: AgentID, via: AgentID?, id: CommandID?
+    _ command: TaskCommand, writes: [WriteRequest] = [], asking question: QuestionRequest? = nil, by agent: AgentID,
+    via: AgentID?, id: CommandID?
   ) -> Self where Value == Outcome {
-    Self(Request(author: agent, via: via, id: id, body: .task(command, writes: writes))) { () throws(SwarmError) in
-      try command.remoteRequest(writes: writes, by: agent)
+    var request = Request(author: agent, via: via, id: id, body: .task(command, writes: writes))
+    request.question = question
+    return Self(request) { () throws(SwarmError) in
+      try command.remoteRequest(writes: writes, asking: question, by: agent)
     } decode: { fields in
       switch command {
       case .write: return try Outcome(batch: fields)
@@ -134,13 +137,13 @@ extension SwarmOperation {
 }
 
 extension TaskCommand {
-  fileprivate func remoteRequest(writes: [WriteRequest], by agent: AgentID) throws(SwarmError) -> RemoteRequest {
+  fileprivate func remoteRequest(writes: [WriteRequest], asking question: QuestionRequest?, by agent: AgentID) throws(SwarmError) -> RemoteRequest {
     let writes: StateValue? = writes.isEmpty ? nil : .array(writes.map(\.json))
     let token = token.map { StateValue($0.description) }
     func move(_ task: TaskID, _ action: String, _ fields: KeyValuePairs<UTF8String, StateValue?> = [:]) -> RemoteRequest
     {
       var fields = WireFields(fields)
-      fields.add(WireFields(["token": token, "writes": writes]))
+      fields.add(WireFields(["token": token, "writes": writes, "ask": question?.fields.json]))
       return .post("tasks", "\(task)", action, by: agent, fields)
     }
     switch self {

@@ -71,11 +71,12 @@ extension TaskRecord {
     writer.count(lostDependencies)
     if let completion = end?.completion { writer.fixed64(completion.requestHash) }
     if specification.approval != nil { writer.byte(approval.rawValue) }
-    if number != nil || !notes.isEmpty {
+    if number != nil || !notes.isEmpty || !questions.isEmpty {
       writer.count(number ?? 0)
       writer.count(notes.count)
       for note in notes { note.encode(into: &writer) }
     }
+    if !questions.isEmpty { writer.list(questions) { $0.encode(into: &$1) } }
     return writer.bytes
   }
 
@@ -146,6 +147,10 @@ extension TaskRecord {
       for _ in 0..<(try reader.count("task.notes", bytesPerElement: 4, limit: TaskNote.limit)) {
         notes.append(try TaskNote(from: &reader))
       }
+    }
+    if !reader.isAtEnd {
+      questions = try reader.list("task.questions", TaskQuestion.init(from:))
+      guard !questions.isEmpty else { throw reader.failure(.notCanonical("no question follows"), "task.questions") }
     }
     guard (lease != nil) == (state == .leased), (end != nil) == state.isFinal else {
       throw reader.failure(

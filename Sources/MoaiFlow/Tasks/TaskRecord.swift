@@ -29,6 +29,8 @@ public struct TaskRecord: Sendable, Hashable {
   public internal(set) var number: Int?
   /// The last ten notes, oldest first.
   public internal(set) var notes: [TaskNote] = []
+  /// The questions that its attempts have asked under a name, oldest first.
+  public internal(set) var questions: [TaskQuestion] = []
   /// Cancelled tasks that it waits for and that are forgotten.
   var lostDependencies = 0
 
@@ -70,7 +72,7 @@ public struct TaskRecord: Sendable, Hashable {
   func changed(to specification: TaskSpecification) -> TaskRecord {
     var new = TaskRecord(specification, by: author, at: revision, createdAt)
     (new.state, new.attempt, new.failures, new.end, new.readyAt) = (state, attempt, failures, end, readyAt)
-    (new.number, new.notes) = (number, notes)
+    (new.number, new.notes, new.questions) = (number, notes, questions)
     return new
   }
 

@@ -64,15 +64,21 @@ struct KeyDraft: Sendable {
 
   /// Appends or increments. It needs no read.
   mutating func add(_ edit: DocumentEdit, at path: DocumentPath) throws(SwarmError) {
-    onlyCounts = onlyCounts && edit.counterOperation != nil
+    onlyCounts = onlyCounts && edit.counterAmount != nil
     guard index(containing: path) != nil else { return unchecked.append(Addition(path: path, edit: edit)) }
+    var overdrawn: StateValue?
     try change(at: path) { target throws(EditFailure) in
       switch edit {
-      case .append(let item, _): try target.appending(item)
-      case .increment(_, let amount): try target.adding(amount)
-      default: target.value
+      case .append(let item, _): return try target.appending(item)
+      case .increment(_, let amount): return try target.adding(amount)
+      case .boundedIncrement(_, let amount, let bounds):
+        if let sum = try target.adding(amount, within: bounds) { return sum }
+        overdrawn = target.value ?? 0
+        return target.value
+      default: return target.value
       }
     }
+    if let overdrawn { throw .refused(.document(.outOfBounds(key, path, current: overdrawn))) }
   }
 
   /// Nil if nothing has changed.
@@ -87,7 +93,9 @@ struct KeyDraft: Sendable {
     }
     let edits = changed.map(edit(for:)) + unchecked.map(\.edit)
     guard !edits.isEmpty else { return nil }
-    if onlyCounts { return WriteRequest(key, .operations(edits.compactMap(\.counterOperation))) }
+    if onlyCounts, edits.allSatisfy({ $0.bounds == nil }) {
+      return WriteRequest(key, .operations(edits.compactMap(\.counterAmount).map(StateOperation.increment)))
+    }
     return WriteRequest(key, document: DocumentWrite(.edits(edits)))
   }
 
@@ -122,11 +130,5 @@ extension DocumentPath {
   /// The path of the list, if this path ends with `id=VALUE`.
   fileprivate var listOfItem: DocumentPath? {
     segments.last?.selectsItemByID == true ? prefix(segments.count - 1) : nil
-  }
-}
-
-extension DocumentEdit {
-  fileprivate var counterOperation: StateOperation? {
-    if case .increment("", .int(let amount)) = self { .increment(amount) } else { nil }
   }
 }

@@ -17,6 +17,7 @@ public struct StateTransaction: ~Copyable, Sendable {
   private var cursor: Cursor?
   /// Set once a read has found that an earlier one is stale, even if the function catches the error.
   private(set) var failedCheck: SwarmError?
+  private(set) var question: QuestionRequest?
 
   init(_ connection: any SwarmConnection) { self.connection = connection }
 
@@ -117,6 +118,32 @@ public struct StateTransaction: ~Copyable, Sendable {
   /// Adds to a number, or without a path to a counter. It checks nothing, unless the transaction also reads that part.
   public mutating func increment(_ key: String, path: String = "", by amount: StateValue = 1) throws(SwarmError) {
     try add(.increment(path, by: amount), to: key)
+  }
+
+  /// Adds to a number, unless the result would be below `min` or above `max`.
+  ///
+  /// The commit checks the bounds against the current value, so other agents' increments cause no rerun. If the result is
+  /// outside them, the whole transaction fails with ``DocumentRefusal/outOfBounds(_:_:current:)``. If the transaction
+  /// has read the part, this call throws that error.
+  public mutating func increment(
+    _ key: String, path: String = "", by amount: StateValue = 1, min: StateValue?, max: StateValue? = nil
+  ) throws(SwarmError) {
+    try add(.increment(path, by: amount, min: min, max: max), to: key)
+  }
+
+  /// Adds to a number, unless the result would be above `max`. See ``increment(_:path:by:min:max:)``.
+  public mutating func increment(_ key: String, path: String = "", by amount: StateValue = 1, max: StateValue)
+    throws(SwarmError)
+  {
+    try add(.increment(path, by: amount, max: max), to: key)
+  }
+
+  /// Asks a person a question in the entry that completes the task, so that a retried task never asks twice.
+  ///
+  /// Only a transaction that completes a task can ask, and only once. See ``QuestionDesk/ask(_:onAnswer:waiting:id:)``.
+  public mutating func ask(_ question: Question, onAnswer writes: [String: [WriteRequest]] = [:]) throws(SwarmError) {
+    guard self.question == nil else { throw .invalid(field: "/ask", "a transaction can ask only one question") }
+    self.question = try QuestionRequest(question, byChoice: writes.byExactChoice)
   }
 
   private mutating func add(_ edit: DocumentEdit, to name: String) throws(SwarmError) {

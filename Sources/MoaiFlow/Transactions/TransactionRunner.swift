@@ -31,6 +31,20 @@ package struct TransactionRunner: Sendable {
     _ body: (inout StateTransaction) async throws -> Result,
     commit: (Result, [WriteRequest]) async throws -> Committed, isolation: isolated (any Actor)? = #isolation
   ) async throws -> Committed {
+    try await run(asking: body) { result, change, question in
+      guard question == nil else {
+        throw SwarmError.invalid(field: "/ask", "only a transaction that completes a task can ask a question")
+      }
+      return try await commit(result, change)
+    }
+  }
+
+  /// The same for a commit that can also ask a question.
+  func run<Result, Committed>(
+    asking body: (inout StateTransaction) async throws -> Result,
+    commit: (Result, [WriteRequest], QuestionRequest?) async throws -> Committed,
+    isolation: isolated (any Actor)? = #isolation
+  ) async throws -> Committed {
     var failures = 0
     while true {
       var transaction = StateTransaction(connection)
@@ -40,7 +54,7 @@ package struct TransactionRunner: Sendable {
         let result = try await body(&transaction)
         if let stale = transaction.failedCheck { throw stale }
         isCommitting = true
-        return try await commit(result, transaction.change)
+        return try await commit(result, transaction.change, transaction.question)
       } catch {
         // The function's own error may come from another transaction, or wrap the error of a stale read.
         let cause = isCommitting ? error as? SwarmError : transaction.failedCheck
@@ -114,8 +128,8 @@ extension TaskAllocator {
     _ token: LeaseToken, attempts: Int = 100, isolation: isolated (any Actor)? = #isolation,
     _ body: (inout StateTransaction) async throws -> Result
   ) async throws -> Result {
-    try await TransactionRunner(connection, attempts: attempts).run(body) { result, change in
-      try await complete(token, result: try StateValue(encoding: result), writes: change)
+    try await TransactionRunner(connection, attempts: attempts).run(asking: body) { result, change, question in
+      try await complete(token, result: try StateValue(encoding: result), writes: change, asking: question)
       return result
     }
   }
@@ -125,8 +139,15 @@ extension TaskAllocator {
     _ token: LeaseToken, attempts: Int = 100, isolation: isolated (any Actor)? = #isolation,
     _ body: (inout StateTransaction) async throws -> Void
   ) async throws {
-    try await TransactionRunner(connection, attempts: attempts).run(body) { _, change in
-      _ = try await complete(token, writes: change)
+    try await TransactionRunner(connection, attempts: attempts).run(asking: body) { _, change, question in
+      try await complete(token, result: nil, writes: change, asking: question)
     }
+  }
+
+  private func complete(_ token: LeaseToken, result: StateValue?, writes: [WriteRequest], asking question: QuestionRequest?)
+    async throws(SwarmError)
+  {
+    let command = TaskCommand.complete(token, result: result, writes: [], messages: [])
+    _ = try await connection.run(.task(command, writes: writes, asking: question, by: agent, via: via, id: nil)).accepted()
   }
 }

@@ -10,7 +10,7 @@ extension CatchUpItem {
       .record("about", ProposalSpecification.Subject.form.answered),
       .text("fallback", of: ProposalSpecification.Fallback.allCases.map(\.rawValue)), .text("from"), .text("sent_at"),
       .text("reply_to"),
-      .text("change"), .number("silence_ms"), .list("holds", [.text("task_id").required, .text("title").required]),
+      .text("change"), .flag("ended_cleanly"), .number("silence_ms"), .list("holds", [.text("task_id").required, .text("title").required]),
       .number("waiting_tasks"), .text("state_key"), .crdtType, .flag("deleted"), .number("number"), .text("winner"),
     ]
     + [
@@ -128,6 +128,7 @@ extension CatchUpItem {
     fields.add("change", text: kind.rawValue)
     if let report = record.report {
       fields.add("reason", text: report.reason)
+      if report.hasEndedCleanly { fields.add("ended_cleanly", true) }
       let freed = report.tasks.compactMap(tasks.summary).map(TaskSummary.form.json)
       if !freed.isEmpty { fields.add("freed_tasks", brief: .array(freed)) }
       if !report.reservations.isEmpty {

@@ -9,7 +9,7 @@ extension Entry {
     .object("message"), .object("consensus"), .object("reservation"), .object("question"), .object("journal"),
     .object("copies"), .text("copy_id"), .number("settles"), .list("followers", of: JSONForm<Revision>.integer.schema),
     .list("checks", KeyRevision.form.answered),
-    .list("changes", of: JSONSchema.anything), .list("approved_writes", KeyWrite.answered),
+    .list("changes", of: JSONSchema.anything), .list("approved_writes", KeyWrite.answered), .object("ask"),
     .record("outcome", Outcome.answered).required,
   ]
 
@@ -28,7 +28,7 @@ extension Entry {
     switch action {
     case .copies(let command, _): fields.add("copies", command.json)
     // Released programs read these as their released commands.
-    case .command, .write, .conflict, .settingsChange, .failedCheck, .submission, .approval, .selectiveClaim, .erasure,
+    case .command, .write, .conflict, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .approval, .selectiveClaim, .erasure,
       .notificationClaim,
       .agentSweep:
       fields.add(command.facet.name, command.facet.json)
@@ -37,6 +37,7 @@ extension Entry {
       fields.add("checks", .array(terms.checks.map(KeyRevision.form.json)))
     }
     if case .submission(_, let changes) = action { fields.add("changes", .array(changes.map { $0?.json ?? [] })) }
+    fields.add("ask", action.completionQuestion.map { Question.form.json(of: $0.question) })
     fields.add("capability", action.claimedCapability.map { .string($0) })
     fields.add("approved_writes", action.approvalPlan.map { .array($0.writes.map(\.json)) })
     fields.add("copy_id", action.copyEdit.map { StateValue($0.copy.description) })
@@ -54,7 +55,8 @@ extension Entry {
     case .write(.replica(.delta(let delta)), _): delta.writes.map(\.summary).joined(separator: "; ")
     case .command, .write, .conflict, .settingsChange, .submission, .approval, .selectiveClaim, .erasure:
       command.summary
-    case .failedCheck(let key, _): "check \(key)"
+    case .failedCheck(let key, _), .failedBound(let key, _, _): "check \(key)"
+    case .questionPrune: "prune ended questions"
     case .copies(let command, _): command.summary
     case .notificationClaim: "claim a notification"
     case .agentSweep: "forget departed agents"

@@ -57,6 +57,7 @@ extension ProposalSpecification {
     specification.electorate = electorate
     return specification
   }
+  .adding(\.task) { .optional("task", $0, .task) }
 
   /// The algorithm, and what it needs.
   private static let rule = JSONMember<ProposalSpecification, VotingRule>(
@@ -200,6 +201,8 @@ extension ProposalStatus {
     .optional("winner", \.record.winner, .string), make: ProposalStatus.init
   )
   .adding(\.isErased) { .mark("erased", $0) }
+  .adding(\.record.specification.task) { .optional("task", $0, .task) }
+  .adding(\.record.specification.isTaskCancelled) { .mark("task_cancelled", $0) }
 
   private init(
     id: ProposalID, author: AgentID, specification: ProposalSpecification, onApproval: StateValue, decision: Decision?,

@@ -15,6 +15,8 @@ extension Question {
     question.timeoutMilliseconds = $4
     return question
   }
+  .adding(\.task) { .optional("task", $0, .task) }
+  .adding(\.name) { .optional("name", $0, .string) }
 }
 
 extension JSONForm where Value == StateObject {
@@ -43,6 +45,7 @@ extension QuestionStatus {
       id: id, question: question, agent: agent, askedAt: askedAt, deadline: deadline, onAnswer: onAnswer, end: end,
       revision: revision)
   }
+  .adding(\.isTaskCancelled) { .mark("task_cancelled", $0) }
 
   private var answer: String? { end?.answer }
   private var person: AgentID? { end?.person }

@@ -59,10 +59,27 @@ package struct WebToken: Sendable {
 
   private static func object(_ part: ArraySlice<UInt8>, named name: String) throws(WireError) -> StateObject {
     let parser = JSONParser(limits: JSONLimits(bytes: byteLimit, depth: 16))
-    guard let bytes = decode(part), let object = try? parser.parse(bytes).objectValue else {
+    guard let bytes = decode(part), let object = try? parser.parse(approximatingLargeIntegers(in: bytes)).objectValue else {
       throw WireError(.root, "its \(name) must be a JSON object in base64url, without repeated fields")
     }
     return object
+  }
+
+  /// Turns integers beyond 64 bits into doubles. Issuers put such IDs into claims that the hub does not read.
+  private static func approximatingLargeIntegers(in json: [UInt8]) -> [UInt8] {
+    var result: [UInt8] = []
+    var rest = json[...]
+    var isInString = false
+    while let byte = rest.first {
+      let number = isInString ? [] : rest.prefix { "0123456789+-.eE".utf8.contains($0) }
+      let token = number.isEmpty ? rest.prefix(isInString && byte == UInt8(ascii: "\\") ? 2 : 1) : number
+      rest = rest.dropFirst(token.count)
+      result += token
+      if byte == UInt8(ascii: "\"") { isInString.toggle() }
+      let isInteger = number.count > 18 && !number.contains { ".eE".utf8.contains($0) }
+      if isInteger, Int64(String(decoding: number, as: UTF8.self)) == nil { result += ".0".utf8 }
+    }
+    return result
   }
 
   /// Accepts only canonical base64url without padding, so that a signature has one spelling.

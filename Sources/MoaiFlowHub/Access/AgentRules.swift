@@ -54,9 +54,11 @@ struct AgentRules {
     guard isRegistration || call.resource == ["questions", "*", "answer"] else { return }
     let name =
       isRegistration ? call.pathAgent : call.body["agent_id"]?.stringValue ?? request.caller.token?.agent?.description
-    guard try await call.swarm.agents.status(of: name ?? "")?.profile.capabilities.contains("person") == true else {
+    let registered = try await call.swarm.agents.status(of: name ?? "")?.profile.capabilities.contains("person")
+    // A name that is registered as an agent is no person, whatever its login claims.
+    guard registered ?? (rights == nil && request.caller.isPerson) else {
       throw forbidden(
-        "an agent may not act as a person; use a host or admin token, or have an admin register this name with the capability person"
+        "an agent may not act as a person; use a host or admin token, or have an admin register this name with the capability person, or sign its login with \"person\": true"
       )
     }
   }

@@ -19,6 +19,9 @@ enum Caller: Sendable {
     }
   }
 
+  /// Whether a signed token declares its subject a person.
+  var isPerson: Bool { if case .signed(let login) = self { login.isPerson } else { false } }
+
   func require(_ permission: Permission) throws(Problem) {
     switch self {
     case .anybody: return

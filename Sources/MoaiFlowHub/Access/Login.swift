@@ -16,6 +16,8 @@ final class Login: Sendable {
   let subject: String?
   /// The rights that the claims grant. The ID is the issuer's, so an MCP session outlasts the renewal of a token.
   let rights: AccessToken
+  /// Whether the issuer vouches that the subject is a person, who may answer questions without a registration.
+  let isPerson: Bool
   private let validFrom: Int64
   /// The swarm that the token has opened at this hub.
   private let opened = Mutex<Epoch?>(nil)
@@ -55,6 +57,7 @@ final class Login: Sendable {
   private init(_ token: WebToken, issuer: TokenIssuer, subject: String?, grant: TokenGrant) {
     self.issuer = issuer
     self.subject = subject
+    isPerson = token.claims["person"] == true
     validFrom = max(token.issuedAt, token.notBefore ?? 0) - Self.clockLead
     rights = AccessToken(
       id: issuer.id, hash: [], role: grant.role, swarm: grant.swarm, agent: grant.agent, covers: grant.covers,
@@ -63,7 +66,11 @@ final class Login: Sendable {
   }
 
   func requireValid(at now: Int64) throws(Problem) {
-    guard rights.isValid(at: now) else { throw .unauthorized("the token has expired") }
+    guard rights.isValid(at: now) else {
+      // A token that expires before its first use is new, unless its holder has kept it for a long time.
+      let isUnused = opened.withLock { $0 == nil }
+      throw .unauthorized("the token has expired" + (isUnused ? "; if it is new, the issuer's clock is behind the hub's" : ""))
+    }
     guard now >= validFrom else {
       throw .unauthorized("the token is not valid yet; check its iat and nbf, and the issuer's clock")
     }
@@ -78,7 +85,11 @@ final class Login: Sendable {
       return epoch == swarm.epoch
     }
     guard isForSwarm else {
-      throw .unauthorized("the token was issued before the swarm \(swarm.name) was created; get a new token")
+      throw .unauthorized(
+        """
+        the token was issued before the swarm \(swarm.name) was created; get a new token, and if that is refused too, \
+        check whether the issuer's clock is behind the hub's
+        """)
     }
   }
 }

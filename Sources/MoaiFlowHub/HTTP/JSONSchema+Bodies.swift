@@ -24,7 +24,9 @@ extension JSONSchema {
     [
       .text("op", of: DocumentEdit.names).required, .text("path"), .anything("value"), .anything("old"), .text("new"),
       .text("from"), .init(name: "by", schema: ["type": ["number", "string"]]),
-    ] + sectionFields, forms: editForms)
+    ] + boundFields + sectionFields, forms: editForms)
+
+  private static let boundFields = ["min", "max"].map { Field(name: $0, schema: ["type": ["number", "string"]]) }
 
   private static let sectionFields: [Field] = [.text("section"), .text("before"), .text("after")]
 
@@ -40,7 +42,7 @@ extension JSONSchema {
     [
       .text("op").required, .number("by"), .anything("element"), .text("field"), .anything("value"), .text("path"),
       .anything("old"), .text("new"), .text("from"),
-    ] + sectionFields, forms: (operation[forms]?.arrayValue ?? []) + editForms)
+    ] + boundFields + sectionFields, forms: (operation[forms]?.arrayValue ?? []) + editForms)
 
   /// The fields that only a document write has.
   static let documentFields: [Field] =

@@ -14,6 +14,8 @@ struct Problem: Error, Sendable {
   var members: [(name: UTF8String, value: StateValue)] = []
   /// Who cannot be sent what the request sends.
   var recipient: AgentID?
+  /// Set if a check or a bound has failed.
+  var refusal: Refusal?
   /// Seconds after which trying again may help.
   var retryAfter: Int?
   /// The methods that the path has, for 405.
@@ -139,6 +141,7 @@ extension Problem {
   @inline(never)  // Keeps the caller's async frame small.
   init(_ refusal: Refusal) {
     self.init(refusal.status.http, refusal.code, refusal.description)
+    if ["check_failed", "out_of_bounds"].contains(refusal.code) { self.refusal = refusal }
     if case .message(let refusal) = refusal { recipient = refusal.agent }
     if case .object(let object) = refusal.members.json { members = object.fields.map { ($0.name, $0.value) } }
   }

@@ -26,6 +26,15 @@ extension HubRequest {
 }
 
 extension WireObject {
+  /// The fields of a question or a proposal, with an ID in place of a number, a name or a lease token in `task`.
+  func resolvingTask(for request: HubRequest, at hub: HubContext) async throws -> WireObject {
+    guard let text = optional("task")?.queryText, TaskID(text) == nil else { return self }
+    var id = LeaseToken(text)?.task
+    if id == nil { id = try await hub.swarm(of: request).tasks.id(of: text) }
+    guard let id else { throw Problem.invalid("/task", "must be the ID, number or name of a task") }
+    return WireObject(trusted: object.setting("task", to: StateValue(id.description)), at: place)
+  }
+
   /// A task's fields with the numbers and names in `depends_on` replaced by IDs.
   func resolvingDependencies(in swarm: Swarm) async throws -> WireObject {
     guard object["depends_on"] != nil else { return self }

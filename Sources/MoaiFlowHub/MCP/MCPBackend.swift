@@ -54,7 +54,7 @@ final class MCPBackend: Sendable {
       let problem = Problem(any: error)
       if MCPBackend.transientCodes.contains(problem.code) { lastTransient.withLock { $0 = problem } }
       var failure = MCPFailure(code: problem.code, detail: problem.detail)
-      for member in problem.members where problem.code == "merge_conflict" {
+      for member in problem.members where problem.code == "merge_conflict" || member.name == "failed" {
         failure.notes = failure.notes.setting(member.name, to: member.value)
       }
       throw failure

@@ -23,12 +23,13 @@ package struct MCPFailure: Error {
     let text = step.map { "\(detail.prefix(800)); \($0)" } ?? String(detail.prefix(1_000))
     let content = notes.setting("code", to: StateValue(code)).setting("detail", to: StateValue(text))
     // A model must see a conflict to act on it, so this is not the small budget of a write's response.
+    let list = ["conflicts", "failed"].first { (name: UTF8String) in notes[name] != nil }
     let budget =
-      notes["conflicts"] == nil
-      ? MCPBudget(bytes: bytes)
-      : MCPBudget(
-        bytes: max(bytes, MCPFailure.conflictBytes), list: .init(field: "conflicts", rest: .none),
-        whole: "state_get with path shows a part in full")
+      list.map {
+        MCPBudget(
+          bytes: max(bytes, MCPFailure.conflictBytes), list: .init(field: $0, rest: .none),
+          whole: "state_get with path shows a part in full")
+      } ?? MCPBudget(bytes: bytes)
     return StateObject.empty
       .setting("content", to: [["type": "text", "text": StateValue(budget.fitting(content).text)]])
       .setting("isError", to: true)

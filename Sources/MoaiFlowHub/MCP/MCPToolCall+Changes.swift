@@ -16,6 +16,7 @@ extension MCPToolCall {
     request.body = .object(arguments.setting("agent_id", to: .string(agent.name)))
     let response = try await backend.send(request)
     noteListedWrites(in: response)
+    showDiffsOfListedWrites()
     // The tool's released output schema requires these two fields.
     let first = response["keys"]?.arrayValue?.first
     return response.removing("repeated").setting("state_key", to: first?["state_key"] ?? "")
@@ -138,6 +139,20 @@ extension MCPToolCall {
   private func addingChanges(to item: StateObject, from resource: String, _ id: String) async -> StateObject {
     guard let changes = await backend.get(resource, id, "changes")?["changes"]?.arrayValue else { return item }
     return item.setting(
-      "changes", to: .array(changes.compactMap { $0.objectValue.map { .object($0.removing("hash")) } }))
+      "changes", to: .array(changes.compactMap { $0.objectValue.map { MCPToolCall.namingItems(in: $0.removing("hash")) } }))
+  }
+
+  /// Gives each step of a preview the path with IDs, which a model can also use in an edit.
+  private static func namingItems(in preview: StateObject) -> StateValue {
+    let keys = (preview["keys"]?.arrayValue ?? []).map { key in
+      var key = key
+      key["diff"] = .array(
+        (key["diff"]?.arrayValue ?? []).map { step in
+          guard let path = step["id_path"], let fields = step.objectValue else { return step }
+          return .object(fields.removing("id_path").setting("path", to: path))
+        })
+      return key
+    }
+    return .object(preview.setting("keys", to: .array(keys)))
   }
 }

@@ -11,6 +11,8 @@ extension MCPToolCall {
     /// A document write, with the base that it had.
     case write(StateKey, base: DocumentBase?)
     case settlement(StateKey)
+    /// The results in `keys` of a list of writes, with the bases that the writes had.
+    case listedWrites([StateKey: DocumentBase])
     /// A list of keys, whose values are the starts of later diffs.
     case values
     /// A list of changed keys, since a revision if the call has one. With `replacesValues`, a diff replaces the value.
@@ -59,6 +61,16 @@ extension MCPToolCall {
     }
   }
 
+  /// Makes the response show what other agents changed in the documents of the argument `writes`.
+  mutating func showDiffsOfListedWrites() {
+    var bases: [StateKey: DocumentBase] = [:]
+    for write in arguments["writes"]?.arrayValue ?? [] where write["check"] == nil {
+      guard let key = write["state_key"]?.stringValue.flatMap({ try? StateKey($0) }) else { continue }
+      bases[key] = write["base"].flatMap { DocumentBase($0.queryText) }
+    }
+    diffSource = .listedWrites(bases)
+  }
+
   func addingDiffs(to content: StateObject) async -> StateObject {
     guard let diffSource else { return content }
     let limit = budget.isDefault ? max(budget.bytes, MCPTool.defaultBytes) : budget.bytes
@@ -67,6 +79,17 @@ extension MCPToolCall {
     case .write(let key, let base): return await addingDiff(toWrite: content, of: key, from: base, room: room)
     case .settlement(let key):
       return await addingDiff(toWrite: content, of: key, from: nil, isSettlement: true, room: room)
+    case .listedWrites(let bases):
+      guard var results = content["keys"]?.arrayValue else { return content }
+      for index in results.indices where results[index]["merged"] != nil {
+        guard let result = results[index].objectValue, room > 2 * MCPToolCall.diffFrameBytes,
+          let key = result["state_key"]?.stringValue.flatMap({ try? StateKey($0) })
+        else { continue }
+        let shown = StateValue.object(await addingDiff(toWrite: result, of: key, from: bases[key], room: room))
+        room -= shown.encodedSize - results[index].encodedSize
+        results[index] = shown
+      }
+      return content.setting("keys", to: .array(results))
     case .values:
       noteListedValues(in: content)
       return content

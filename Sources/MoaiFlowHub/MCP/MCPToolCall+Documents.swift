@@ -42,7 +42,7 @@ extension MCPToolCall {
 
   static func isEdit(_ operation: StateValue) -> Bool {
     guard let name = operation["op"]?.stringValue else { return false }
-    return operation["path"] != nil || operation["section"] != nil
+    return ["path", "section", "min", "max"].contains { (field: String) in operation[field] != nil }
       || DocumentEdit.names.contains(name) && name != "increment" && name != "remove"
   }
 
@@ -140,6 +140,12 @@ extension MCPToolCall {
     var advice = "Nothing was written. Correct the operation, and send it again"
     if conflicts.contains(where: { $0["reason"] == "ambiguous_base" }) {
       advice = "Nothing was written. Call state_get, make your change to that value, and pass its base"
+    } else if Set((arguments["writes"]?.arrayValue ?? []).map { $0["state_key"] }).count > 1 {
+      // Settling one key would leave the others as they were written, so the keys could disagree.
+      advice = """
+        Nothing was written to any key. "conflicts" has the stored parts. Work out the change of all keys again from \
+        those, and send the whole change, with each stored part as the "old" of its operation
+        """
     } else if let id = failure.notes["conflict_id"], merge?.conflicts.contains(where: \.isMistake) == true {
       // The stored part may only resemble the one that the model meant, so the written side cannot win.
       advice = """

@@ -10,6 +10,9 @@ extension MCPToolCall {
 
   mutating func getState() async throws -> StateObject {
     if take("schema") == true { return try await getSchema() }
+    // Some models fill in every argument, so an empty one gives way to the other.
+    if arguments["field"] == "", arguments["path"] != nil { _ = take("field") }
+    if arguments["field"] != nil, arguments["path"] == "" { _ = take("path") }
     if let name = take("field")?.stringValue { return try await getField(name) }
     let start = try fields.optionalInteger("start", in: 0...Int64(Int32.max)).map(Int.init)
     _ = take("start")

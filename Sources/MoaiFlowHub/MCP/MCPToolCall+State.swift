@@ -140,9 +140,12 @@ extension MCPToolCall {
       let advice = "; correct the write and send it again. state_get with schema: true shows the whole schema"
       return MCPFailure(code: failure.code, detail: failure.detail + advice, hasNextStep: true)
     }
-    if failure.code == "check_failed" {
+    if failure.code == "check_failed" || failure.code == "out_of_bounds" {
       var explained = failure
-      explained.detail += ". Nothing was written. Read it again, and decide whether your change still applies"
+      explained.detail = failure.detail.replacing("; nothing was written", with: "") + """
+        . Nothing was written. "failed" has the current value and a new base of each part that failed, so you need not \
+        read them again. Decide again with those values, and send the whole change
+        """
       return explained
     }
     guard failure.code == "condition_failed" else { return failure }

@@ -61,11 +61,12 @@ extension MCPToolCall {
     do { response = try await send() } catch var failure as MCPFailure {
       if !["lease_lost", "wrong_state", "unknown_task"].contains(failure.code) {
         failure.notes = failure.notes.setting(
-          "task", to: "the task is still yours: this call changed nothing, so call again without the part that failed")
+          "task", to: "the task is still yours: this call changed nothing, so correct the whole change and call again")
       }
       throw failure
     }
     noteListedWrites(in: response)
+    showDiffsOfListedWrites()
     guard claimsNext, let next = try? await claim(["tasks", "claim"], lease: nil) else { return response }
     return response.setting("next", to: .object(await addingPlans(to: next)))
   }

@@ -39,6 +39,9 @@ struct MCPToolCall: Sendable {
     do { call = try MCPToolCall(tool, given, backend) } catch { return MCPFailure(invalid: error).result() }
     call.confirmHandles()
     call.expandHandles()
+    if call.arguments["if_revision"] == "", call.take("if_revision") != nil, call.arguments["base"] == nil {
+      call.warnings.append("if_revision was empty, so nothing guarded this write; pass the base or the revision that you read")
+    }
     let (arguments, bytes) = (call.arguments, call.budget.bytes)
     let textWarning = tool.warning(of: arguments)
     var response: StateObject
@@ -59,7 +62,7 @@ struct MCPToolCall: Sendable {
       }
     }
     response = call.hidingTokens(in: .object(response), of: nil).objectValue ?? response
-    response = call.addingHandles(to: response)
+    response = call.addingHandles(to: MCPToolCall.namingCleanEnds(in: response))
     let warnings = [response["warning"]?.stringValue, textWarning].compactMap(\.self) + call.warnings
     if !warnings.isEmpty { response = response.setting("warning", to: StateValue(warnings.joined(separator: "; "))) }
     if tool.reportsUnread, let unread = await call.unreadCounts() { response = response.setting("waiting", to: unread) }
@@ -68,6 +71,18 @@ struct MCPToolCall: Sendable {
       .setting("content", to: .array(call.texts(of: content).map { ["type": "text", "text": $0] }))
       .setting("structuredContent", to: .object(content))
       .setting("isError", to: false)
+  }
+
+  /// The swarm counts every agent that is offline as failed, but a model takes that word for a crash.
+  private static func namingCleanEnds(in response: StateObject) -> StateObject {
+    guard let items = response["items"]?.arrayValue, items.contains(where: { $0["ended_cleanly"] == true }) else {
+      return response
+    }
+    let named = items.map { item in
+      guard item["ended_cleanly"] == true, let fields = item.objectValue else { return item }
+      return .object(fields.removing("ended_cleanly").setting("change", to: "ended"))
+    }
+    return response.setting("items", to: .array(named))
   }
 
   /// The texts of the result's content blocks.

@@ -20,6 +20,17 @@ extension Route {
       try await CopyStream.open(for: request, hub)
     },
     Route(
+      .get, "\(swarm)/copies/channel", "Get the name of the channel that the browser tabs of this login share",
+      needs: .read, answers: [.text("channel").required, .number("expires_in_ms")]
+    ) { request, hub in
+      var fields = WireFields()
+      fields.add("channel", text: hub.tabChannels.name(for: request.caller, in: try await hub.swarm(of: request)))
+      fields.add("expires_in_ms", request.caller.token?.expires.map { .int(max(0, $0.milliseconds - hub.now())) })
+      var response = HubResponse.json(fields.json)
+      response.headers[.cacheControl] = "no-store"
+      return response
+    },
+    Route(
       .post, "\(swarm)/copies/open", "Open synchronized copies on a stream", needs: .write,
       takes: [
         .text("stream").required, .list("copies", of: JSONSchema.closed(CopyOpening.form.asked)).required, .author,

@@ -53,21 +53,24 @@ extension Route {
 
   private static func merge(_ request: HubRequest, _ hub: HubContext) async throws -> HubResponse {
     let includesValue = try request.includesValue()
-    let (author, command) = try await request.parsing(at: hub) {
+    let (author, command, writes) = try await request.parsing(at: hub) {
       let body = try request.object()
       let writes = [try WriteRequest(document: body, of: try request.stateKey())]
       let author = try request.author(in: body)
       let command = try request.command(
         try body.optionalLease("lease").map { .task(.write($0, []), writes: writes) } ?? .write(writes),
         by: author)
-      return (author, command)
+      return (author, command, writes)
     }
     let swarm = try await hub.swarm(of: request)
     let aftermath =
       includesValue
       ? try await swarm.performAndLook(command) : Aftermath(outcome: try await swarm.perform(command), answers: nil)
     let outcome = aftermath.outcome
-    var response = try outcome.keyResults()[0].json.objectValue?.removing("overwrote") ?? .empty
+    let results = try await swarm.listingFailedParts(of: writes) { try outcome.keyResults() }
+    var response = results[0].json.objectValue?.removing("overwrote") ?? .empty
+    // A bounded increment of a counter has no result of a merge.
+    if response["merged"] == nil { response = response.setting("merged", to: false) }
     request.noteShown(aftermath, to: author, in: swarm)
     for field in aftermath.reading?.json.objectValue?.fields ?? [] {
       response = response.setting(field.name, to: field.value)

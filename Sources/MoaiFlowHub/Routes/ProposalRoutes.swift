@@ -30,7 +30,7 @@ extension Route {
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
-      let specification = try ProposalSpecification.form.read(body)
+      let specification = try ProposalSpecification.form.read(try await body.resolvingTask(for: request, at: hub))
       let command = ConsensusCommand.propose(specification, writes: [], proposed: nil)
       var writes: [WriteRequest] = []
       for (json, place) in try body.elements("on_approval", atMost: ListLimit.writes) ?? [] {
@@ -38,7 +38,8 @@ extension Route {
       }
       let swarm = try await hub.swarm(of: request)
       let aftermath = try await swarm.performAndLook(request.command(.consensus(command, writes: writes), by: author))
-      guard case .consensus(.proposed(let id)) = try aftermath.outcome.applied() else { throw Problem.mismatch }
+      let result = try await swarm.listingFailedParts(of: writes) { try aftermath.outcome.applied() }
+      guard case .consensus(.proposed(let id)) = result else { throw Problem.mismatch }
       let status: ProposalStatus?
       if case .proposal(let made)? = aftermath.answers?.first {
         status = made

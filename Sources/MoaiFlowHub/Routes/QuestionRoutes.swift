@@ -25,31 +25,39 @@ extension Route {
     },
     Route(
       .post, questions, "Ask a person a question; with wait_ms, wait for the answer", needs: .write,
-      takes: Question.form.asked + [
-        .map("on_answer", of: ["type": "array", "items": JSONSchema.write]), .number("wait_ms"), .author,
-      ],
+      takes: QuestionRequest.asked + [.number("wait_ms"), .author],
       answers: ResponseSchema(statuses: [201], fields: QuestionStatus.form.answered + [.text("warning")], locates: true)
     ) { request, hub in
       let body = try request.object()
       let author = try request.author(in: body)
-      let asked = try Question.form.read(body)
-      let writes = try body.writesByChoice()
+      let asked = try await body.resolvingTask(for: request, at: hub).question()
       let wait = try body.integer("wait_ms", in: 0...longestWait, default: 0)
       let swarm = try await hub.swarm(of: request)
       let id = try request.commandID(of: author.agent)
-      let status = try await request.waiting(upTo: .milliseconds(wait), in: swarm.name, of: hub) {
-        try await QuestionDesk(connection: swarm, agent: author.agent, via: author.via)
-          .ask(asked, byChoice: writes, waiting: .milliseconds(wait), id: id)
+      let status = try await swarm.listingFailedParts(of: asked.writes.flatMap(\.self)) {
+        try await request.waiting(upTo: .milliseconds(wait), in: swarm.name, of: hub) {
+          try await QuestionDesk(connection: swarm, agent: author.agent, via: author.via)
+            .ask(asked, waiting: .milliseconds(wait), id: id)
+        }
       }
       var fields = QuestionStatus.form.fields(of: status)
-      for choice in asked.choices where status.end == nil {
-        guard let warning = await swarm.warning(aboutWaiting: writes[UTF8String(choice)] ?? []) else { continue }
+      for writes in asked.writes where status.end == nil {
+        guard let warning = await swarm.warning(aboutWaiting: writes) else { continue }
         fields.add("warning", text: warning)
         break
       }
       var response = HubResponse.json(fields.json, status: .created)
       response.headers[.location] = "questions/\(status.id)"
       return response
+    },
+    Route(
+      .post, "\(questions)/prune", "Remove the questions that have ended", needs: .administer,
+      takes: [.text("ended_by").required, .flag("dry_run"), .author], answers: [.number("questions").required]
+    ) { request, hub in
+      let body = try request.object()
+      let (desk, id) = try await desk(for: body, of: request, hub)
+      let count = try await desk.prune(endedBy: try body.instant("ended_by"), dryRun: try body.flag("dry_run"), id: id)
+      return .json(["questions": .int(Int64(count))])
     },
     Route(
       .get, question, "Read a question and its outcome; can wait for the answer", needs: .read, query: ["wait_ms"],
@@ -110,7 +118,26 @@ extension HubRequest {
   }
 }
 
+extension QuestionRequest {
+  static let asked = Question.form.asked + [.map("on_answer", of: ["type": "array", "items": JSONSchema.write])]
+}
+
 extension WireObject {
+  fileprivate func question() throws -> QuestionRequest {
+    try QuestionRequest(try Question.form.read(self), byChoice: try writesByChoice())
+  }
+
+  /// The question in a completion's field `ask`.
+  func completionQuestion() throws -> QuestionRequest? {
+    guard let json = optional("ask") else { return nil }
+    let place = place.appending("ask")
+    do {
+      return try WireObject(json, at: place, allowing: Set(QuestionRequest.asked.map { UTF8String($0.name) })).question()
+    } catch SwarmError.invalid(let field, let problem) {
+      throw SwarmError.invalid(field: place.text + field, problem)
+    }
+  }
+
   /// `{CHOICE: [write]}`.
   fileprivate func writesByChoice() throws(WireError) -> [UTF8String: [WriteRequest]] {
     guard let json = optional("on_answer") else { return [:] }

@@ -207,7 +207,7 @@ struct StateWrite {
       }
       throw SwarmError.invalid(field: "/writes/0\(field)", problem)
     }
-    let results = try results(of: outcome, in: swarm.epoch)
+    let results = try await swarm.listingFailedParts(of: writes) { try self.results(of: outcome, in: swarm.epoch) }
     let created = results.first(where: \.isCreation)
     var response = HubResponse.json(try outcome.batchResponse(in: swarm.epoch), status: created == nil ? .ok : .created)
     if let created { response.headers[.location] = "state/\(PercentEncoding.encode(created.key.name.string))" }

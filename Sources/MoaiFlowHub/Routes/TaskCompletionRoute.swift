@@ -31,13 +31,18 @@ extension Route {
       try CompletionRequest(json: $0.value, at: $0.place)
     }
     let claim = try body.optional("claim").map { try NextClaim(json: $0, at: body.place.appending("claim")) }
-    let tasks = TaskAllocator(connection: try await hub.swarm(of: request), agent: author.agent, via: author.via)
+    let swarm = try await hub.swarm(of: request)
+    let tasks = TaskAllocator(connection: swarm, agent: author.agent, via: author.via)
     // The form is part of a request's hash. With the form of the single route, either route can retry a completion.
     let receipt = try await tasks.complete(
       completions, then: claim, id: try request.commandID(of: author.agent),
       formPrefix: String(request.form.dropLast("complete".count)))
+    var results: [StateValue] = []
+    for (completion, result) in zip(completions, receipt.results) {
+      results.append(await completion.response(to: result, in: swarm))
+    }
     var fields = WireFields()
-    fields.add("results", .array(zip(completions, receipt.results).map { $0.response(to: $1) }))
+    fields.add("results", .array(results))
     if claim != nil { fields.add("tasks", .array(receipt.leases.map(\.json))) }
     return .json(fields.json)
   }
@@ -50,9 +55,10 @@ extension CompletionRequest {
     let item = try WireObject(json, at: place, allowing: Self.fieldNames)
     self.init(
       try item.lease("token"), result: item.object["result"], writes: try item.writes(), messages: try item.messages())
+    question = try item.completionQuestion()
   }
 
-  fileprivate func response(to result: Result<CompletionReceipt, SwarmError>) -> StateValue {
+  fileprivate func response(to result: Result<CompletionReceipt, SwarmError>, in swarm: Swarm) async -> StateValue {
     var item = WireFields()
     item.add("id", text: token.task.description)
     switch result {
@@ -60,7 +66,7 @@ extension CompletionRequest {
       item.add("keys", .array(receipt.keys.map(\.json)))
       item.add("revision", integer: receipt.revision)
       item.add("state", text: TaskState.completed.rawValue)
-    case .failure(let error): item.add("error", Problem(error).summary)
+    case .failure(let error): item.add("error", await swarm.addingFailedParts(of: writes, to: Problem(error)).summary)
     }
     return item.json
   }
@@ -83,6 +89,7 @@ extension TaskCommand {
   static let completionFields: [JSONSchema.Field] = [
     .text("token").required, .anything("result"), .list("writes", of: JSONSchema.write),
     .list("checks", of: JSONSchema.check), .list("messages", of: JSONSchema.message),
+    JSONSchema.Field(name: "ask", schema: JSONSchema.closed(QuestionRequest.asked)),
   ]
 
   /// Reads a completion without its writes, which the swarm must plan first.

@@ -235,8 +235,11 @@ extension Route {
         throw Problem.invalid("/token", "must be a token for task \(id)")
       }
       let writes = try body.writes()
+      let question = try body.completionQuestion()
       let (outcome, revision) = try await Problem.naming(command.messages, at: .root.appending("messages")) {
-        try await swarm.perform(command, writes, as: author, of: request)
+        try await swarm.listingFailedParts(of: writes) {
+          try await swarm.perform(command, writes, asking: question, as: author, of: request)
+        }
       }
       var answer = WireFields()
       answer.add("id", text: id.description)
@@ -266,9 +269,11 @@ extension Outcome {
 
 extension Swarm {
   fileprivate func perform(
-    _ command: TaskCommand, _ writes: [WriteRequest] = [], as author: Author, of request: HubRequest
+    _ command: TaskCommand, _ writes: [WriteRequest] = [], asking question: QuestionRequest? = nil, as author: Author, of request: HubRequest
   ) async throws -> (TaskOutcome, Revision) {
-    let outcome = try await perform(try request.command(.task(command, writes: writes), by: author))
+    var submitted = try request.command(.task(command, writes: writes), by: author)
+    submitted.question = question
+    let outcome = try await perform(submitted)
     guard case .task(let result) = try outcome.applied() else { throw Problem.mismatch }
     return (result, outcome.revision)
   }

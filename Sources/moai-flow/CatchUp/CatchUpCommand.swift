@@ -159,6 +159,7 @@ extension CatchUpItem {
     case .agent where content["holds"] != nil:
       "silent for \((content["silence_ms"]?.intValue ?? 0) / 60_000) min, holds \(held); "
         + "\(content["waiting_tasks"]?.line ?? "0") tasks wait for it"
+    case .agent where content["ended_cleanly"] == true: "ended its session, and held no task or reservation"
     case .agent:
       text("change") + clause(", because ", "reason") + clause("; freed tasks: ", "freed_tasks")
         + clause("; freed files: ", "freed_files")

@@ -10,7 +10,7 @@ extension ChangePreview {
     if applies, keys.isEmpty { lines.append("changes nothing") }
     for key in keys {
       lines.append(Terminal.bold(key.key.description.harmless))
-      lines += DiffText.lines(of: key.diff, lineLimit: .max).map { "  " + $0 }
+      lines += DiffText.lines(of: key).map { "  " + $0 }
     }
     return lines
   }

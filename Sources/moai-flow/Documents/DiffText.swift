@@ -16,12 +16,21 @@ enum DiffText {
   }
 
   static func lines(of changes: [DocumentChange], lineLimit: Int = lineLimit) -> [String] {
-    changes.flatMap { change in
-      let old = lines(of: change.old, isText: change.line != nil, isItems: change.index != nil, lineLimit: lineLimit)
-      let new = lines(of: change.new, isText: change.line != nil, isItems: change.index != nil, lineLimit: lineLimit)
-      return (change.place.isEmpty ? [] : [Terminal.dimmed(change.place.harmless)]) + old.map { "- " + $0 }
-        + new.map { "+ " + $0 }
+    changes.flatMap { lines(of: $0, at: $0.place, lineLimit: lineLimit) }
+  }
+
+  /// The whole diff, with list items named by their IDs and lines by their sections.
+  static func lines(of key: ChangePreview.KeyDiff) -> [String] {
+    zip(key.diff, key.places).flatMap { change, place in
+      let section = place.section.map { ", in \($0)" } ?? ""
+      return lines(of: change, at: place.path.place(index: change.index, line: change.line) + section, lineLimit: .max)
     }
+  }
+
+  private static func lines(of change: DocumentChange, at place: String, lineLimit: Int) -> [String] {
+    let old = lines(of: change.old, isText: change.line != nil, isItems: change.index != nil, lineLimit: lineLimit)
+    let new = lines(of: change.new, isText: change.line != nil, isItems: change.index != nil, lineLimit: lineLimit)
+    return (place.isEmpty ? [] : [Terminal.dimmed(place.harmless)]) + old.map { "- " + $0 } + new.map { "+ " + $0 }
   }
 
   /// - Parameter labels: the names of the base, the stored side and the written side.

@@ -26,6 +26,9 @@ struct PruneCommand: SwarmCommand {
   @Flag(help: "Also remove failed tasks, which have the state 'dead'.")
   var dead = false
 
+  @Flag(help: "Also remove answered, expired and withdrawn questions.")
+  var questions = false
+
   @Flag(help: "Count what would be removed, without removing it.")
   var dryRun = false
 
@@ -39,25 +42,29 @@ struct PruneCommand: SwarmCommand {
     var found = try await target.readingSwarm { try await prune($0, until: cutoff, by: author, dryRun: true) }
     func words() -> String {
       "\(found.tasks) finished task\(found.tasks == 1 ? "" : "s") and \(found.agents.count) offline agent\(found.agents.count == 1 ? "" : "s")"
+        + (questions ? ", and \(found.questions) ended question\(found.questions == 1 ? "" : "s")" : "")
     }
-    let isEmpty = found.tasks == 0 && found.agents.isEmpty
+    let isEmpty = found.tasks == 0 && found.agents.isEmpty && found.questions == 0
     if !dryRun, !isEmpty {
       guard try confirmation.isGiven(for: "Remove \(words())?", doing: "removing \(words())") else { return }
       found = try await target.writingSwarm { try await prune($0, until: cutoff, by: author, dryRun: false) }
     }
     guard !output.json else {
       let agents = StateValue.array(found.agents.map { .string($0.name) })
-      return try output.write(["tasks": .int(Int64(found.tasks)), "agents": agents, "dry_run": .bool(dryRun)])
+      var result: StateValue = ["tasks": .int(Int64(found.tasks)), "agents": agents, "dry_run": .bool(dryRun)]
+      if questions { result["questions"] = .int(Int64(found.questions)) }
+      return try output.write(result)
     }
     try Terminal.write(isEmpty ? "There is nothing to remove." : "\(dryRun ? "Would remove" : "Removed") \(words()).")
   }
 
   private func prune(
     _ swarm: any SwarmTarget, until cutoff: Int64, by author: AgentID, dryRun: Bool
-  ) async throws -> (tasks: Int, agents: [AgentID]) {
+  ) async throws -> (tasks: Int, agents: [AgentID], questions: Int) {
+    let ended = questions ? try await swarm.questions(of: author).prune(endedBy: cutoff, dryRun: dryRun) : 0
     let tasks = try await swarm.tasks(of: author).prune(endedBy: cutoff, includingDead: dead, dryRun: dryRun)
     let offline = try await swarm.allAgents().filter { $0.failure?.time ?? .max <= cutoff }.map(\.agent)
     for agent in offline where !dryRun { try await swarm.presence(of: agent).unregister() }
-    return (tasks, offline)
+    return (tasks, offline, ended)
   }
 }

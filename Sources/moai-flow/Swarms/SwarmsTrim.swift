@@ -59,6 +59,15 @@ struct SwarmsTrim: SwarmCommand {
     for name in report.openProposals.map({ "proposal \($0)" }) + report.openQuestions.map({ "question \($0)" }) {
       try Terminal.write("the open \(name.harmless) may still hold removed content; trim again after it has ended")
     }
+    if !report.endedQuestions.isEmpty {
+      let ids = report.endedQuestions.prefix(20).map(\.harmless).joined(separator: ", ")
+      let more = report.endedQuestions.count > 20 ? " and \(report.endedQuestions.count - 20) more" : ""
+      try Terminal.write(
+        """
+        ended questions keep their text and answer: \(ids)\(more); to erase them, run 'moai-flow prune --questions \
+        --swarm \(report.swarm)' and trim again
+        """)
+    }
     guard !report.keptConflicts.isEmpty else { return }
     for conflict in report.keptConflicts {
       let keys = conflict.keys.map(\.description).joined(separator: ", ")

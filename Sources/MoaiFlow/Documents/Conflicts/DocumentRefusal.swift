@@ -13,6 +13,10 @@ public enum DocumentRefusal: Error, Sendable, Hashable {
   case unknownPath(StateKey, DocumentPath)
   /// A part that the change's author had read has another value now.
   case checkFailed(StateKey, DocumentPath)
+  /// A bounded increment would take the number at the path below its minimum or above its maximum.
+  ///
+  /// `current` is the number that the increment met. It is null once the history has been erased.
+  case outOfBounds(StateKey, DocumentPath, current: StateValue)
 }
 
 /// The conflicts that refused a document write.
@@ -39,7 +43,7 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
   static let tag: UInt8 = 22
   static let codes: [String: RefusalStatus] = [
     "merge_conflict": .conflict, "unknown_conflict": .notFound, "has_siblings": .conflict, "unknown_path": .notFound,
-    "check_failed": .conditionFailed,
+    "check_failed": .conditionFailed, "out_of_bounds": .conflict,
   ]
 
   var refusal: Refusal { .document(self) }
@@ -57,6 +61,8 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
     case .checkFailed(let key, let path) where path.isRoot:
       "\(key) has changed since it was read; if it changes often, check only a path in it"
     case .checkFailed(let key, let path): "\(key): \(path) has changed since it was read"
+    case .outOfBounds(let key, let path, let current):
+      "\(path.isRoot ? "\(key)" : "\(key): \(path)") is \(current.line), so the increment would leave its bounds; nothing was written"
     }
   }
 
@@ -67,6 +73,7 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
     case .hasSiblings: "has_siblings"
     case .unknownPath: "unknown_path"
     case .checkFailed: "check_failed"
+    case .outOfBounds: "out_of_bounds"
     }
   }
 
@@ -80,6 +87,8 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
     case .hasSiblings(let key): return WireFields(["state_key": .string(key.name)])
     case .unknownPath(let key, let path), .checkFailed(let key, let path):
       return WireFields(["state_key": .string(key.name), "path": StateValue(path.description)])
+    case .outOfBounds(let key, let path, let current):
+      return WireFields(["state_key": .string(key.name), "path": StateValue(path.description), "value": current])
     }
   }
 
@@ -92,6 +101,9 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
       self = .unknownPath(try fields.key(), try JSONForm.path.read(try fields.required("path"), fields.place))
     case "check_failed":
       self = .checkFailed(try fields.key(), try JSONForm.path.read(try fields.required("path"), fields.place))
+    case "out_of_bounds":
+      let path = try JSONForm.path.read(try fields.required("path"), fields.place)
+      self = .outOfBounds(try fields.key(), path, current: try fields.required("value"))
     default: return nil
     }
   }
@@ -117,6 +129,11 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
       writer.byte(5)
       writer.string(key.name.string)
       writer.path(path)
+    case .outOfBounds(let key, let path, let current):
+      writer.byte(6)
+      writer.string(key.name.string)
+      writer.path(path)
+      current.encode(into: &writer)
     }
   }
 
@@ -130,6 +147,9 @@ extension DocumentRefusal: FacetRefusal, CustomStringConvertible {
     case 3: self = .hasSiblings(try reader.key("refusal.key"))
     case 4: self = .unknownPath(try reader.key("refusal.key"), try reader.path("refusal.path"))
     case 5: self = .checkFailed(try reader.key("refusal.key"), try reader.path("refusal.path"))
+    case 6:
+      let (key, path) = (try reader.key("refusal.key"), try reader.path("refusal.path"))
+      self = .outOfBounds(key, path, current: try StateValue(from: &reader))
     case let tag: throw reader.failure(.malformed("\(tag) is not a refusal"), "refusal.document")
     }
   }

@@ -17,6 +17,8 @@ public enum DocumentEdit: Sendable, Hashable {
   case move(from: String, to: String)
   /// Adds to a number, or to a string with a decimal number or an ISO 8601 duration. An absent value counts as 0.
   case increment(String, by: StateValue = 1)
+  /// See ``increment(_:by:min:max:)``.
+  case boundedIncrement(String, by: StateValue, IncrementBounds)
   /// Replaces a text that occurs exactly once in the string at the path.
   case replaceText(String, with: String, in: String = "")
   /// Edits a section of the Markdown text at the path. Name it as "Setup", "## Setup" or "Install > Setup".
@@ -31,8 +33,16 @@ extension DocumentEdit {
   var path: String {
     switch self {
     case .set(let path, _, _), .remove(let path, _), .append(_, let path), .insert(_, let path), .move(_, let path),
-      .increment(let path, _), .replaceText(_, _, let path), .section(_, _, let path):
+      .increment(let path, _), .boundedIncrement(let path, _, _), .replaceText(_, _, let path), .section(_, _, let path):
       path
+    }
+  }
+
+  /// Set for an increment.
+  var amount: StateValue? {
+    switch self {
+    case .increment(_, let amount), .boundedIncrement(_, let amount, _): amount
+    default: .none
     }
   }
 
@@ -47,6 +57,7 @@ extension DocumentEdit {
       case .insert(let value, _): ["op": "insert", "value": value]
       case .move(let source, _): ["op": "move", "from": StateValue(source)]
       case .increment(_, let amount): ["op": "increment", "by": amount]
+      case .boundedIncrement(_, let amount, let bounds): ["op": "increment", "by": amount, "min": bounds.min, "max": bounds.max]
       case .replaceText(let old, let new, _): ["op": "replace_text", "old": StateValue(old), "new": StateValue(new)]
       case .section(_, let edit, _): edit.fields
       }
@@ -73,7 +84,9 @@ extension DocumentEdit {
     case "append": self = .append(try fields("value").required("value"), to: path)
     case "insert": self = .insert(try fields("value").required("value"), at: path)
     case "move": self = .move(from: try fields("from").text("from").string, to: path)
-    case "increment": self = .increment(path, by: try fields("by").optional("by") ?? 1)
+    case "increment": 
+      let amount = try fields("by", "min", "max").optional("by") ?? 1
+      self = .increment(path, by: amount, min: any.optional("min"), max: any.optional("max"))
     case "replace_text":
       self = .replaceText(try fields("old", "new").text("old").string, with: try any.text("new").string, in: path)
     default:
@@ -111,7 +124,8 @@ extension DocumentEdit {
       guard !path.isRoot, !isInside, source.segments.count <= depth else {
         throw .invalid(field: "\(field)/path", "must be a place in the document that is outside the moved part")
       }
-    case .increment(_, let amount):
+    case .increment(_, let amount), .boundedIncrement(_, let amount, _):
+      try bounds?.check(field: field)
       guard amount.isNumeric else { throw .invalid(field: "\(field)/by", "must be a number, not \(amount.kindName)") }
       try amount.checkAsDocument(field: "\(field)/by", bytes: valueBytes)
     case .section(_, .replaceText(let old, _), _), .replaceText(let old, _, _):

@@ -182,5 +182,5 @@ extension Request {
     }
   }
 
-  var needsSnapshots: Bool { immediateWrites.needsSnapshots }
+  var needsSnapshots: Bool { immediateWrites.needsSnapshots || question != nil }
 }

@@ -33,12 +33,18 @@ struct DocumentPlanner: Sendable {
     var sent: [StateKey: StateValue] = [:]
     var conflicts: [MergeConflict] = []
     var conflictCount = 0
+    var counters: Set<StateKey> = []
     for (index, write) in job.writes.enumerated() {
       guard let document = write.document, let versions = versions[write.key] else { continue }
       let field = job.field(of: index)
       if case .value(let value) = document.content, versions.snapshot.holdsCounterOrSet {
         // The snapshot would have been refused, unless a check guards the whole value.
         writes[index].change = .plain(.value(value, replacing: true))
+        continue
+      }
+      if write.countsWithinBounds(on: versions.snapshot) {
+        writes[index].change = .plain(.operations(try write.counterOperations(from: versions.currentValue())))
+        counters.insert(write.key)
         continue
       }
       let placement = try await placement(ofRunIn: versions)
@@ -128,7 +134,7 @@ struct DocumentPlanner: Sendable {
     var terms = job.terms
     // A patch already has its key's revision as its condition.
     let patched = Set(writes.lazy.filter { if case .planned = $0.change { true } else { false } }.map(\.key))
-    terms.checks = job.checkedPaths.keys.filter { !patched.contains($0) }.sorted().map {
+    terms.checks = counters.union(job.checkedPaths.keys).filter { !patched.contains($0) }.sorted().map {
       KeyRevision(key: $0, revision: versions[$0]?.snapshot.revision ?? 0)
     }
     return Plan(writes: writes, stage: .planned(terms), sights: sights, checks: checks, sent: sent)

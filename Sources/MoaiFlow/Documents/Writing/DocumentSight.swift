@@ -78,6 +78,10 @@ extension DocumentWrite {
       }
     }
     if sight.isRecreated, sight.value != stored {
+      // The written side would be computed from a value that is gone.
+      if case .edits(let edits) = content, edits.contains(where: { $0.bounds != nil }) {
+        throw .invalid(field: "\(field)/base", "is from before the key was created again; a bounded increment needs no base")
+      }
       sent = try applied(to: sight.value, field: field)
       if merger.conflict(.recreated, sight.value, stored, sent) == .written { value = sent }
     } else {
@@ -94,6 +98,10 @@ extension DocumentWrite {
       case .edits(let edits):
         var runner = EditRunner(stored: stored, seen: sight.value, scope: sight.scope, merger: merger)
         try runner.run(edits, field: field)
+        if let (path, current) = runner.overdraft {
+          guard let key else { throw .invalid(field: field, "an increment at \(path) would leave its bounds") }
+          throw .refused(.document(.outOfBounds(key, path, current: current)))
+        }
         var whole = merger
         merger = runner.merger
         value = runner.stored
@@ -132,6 +140,7 @@ extension DocumentWrite {
     case .edits(let edits):
       var runner = EditRunner(
         stored: base, seen: base, scope: nil, merger: Merger(sameChange: .accept) { _ in .written })
+      runner.checksBounds = false
       try runner.run(edits, field: field)
       return runner.stored
     }

@@ -64,7 +64,7 @@ public struct DocumentWrite: Sendable, Hashable {
       for (index, edit) in edits.enumerated() {
         try edit.check(field: "\(field)/edits/\(index)", valueBytes: valueBytes)
         // An integer in quotes is usually a mistake, which would turn an absent number into a string.
-        if case .increment(_, .string(let amount)) = edit, Int64(amount.string) != nil,
+        if let amount = edit.amount?.stringValue, Int64(amount) != nil,
           merge.sameChange != .numericStrings
         {
           throw .invalid(field: "\(field)/edits/\(index)/by", "must be a number, not a string; remove the quotes")

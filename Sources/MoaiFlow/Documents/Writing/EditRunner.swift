@@ -24,6 +24,10 @@ struct EditRunner {
   private var unmerged: StateValue?
   /// Whether ``seen`` has every edit so far.
   private(set) var hasSeenAll = true
+  /// False while the edits only show what their author meant, because an old value cannot break a bound.
+  var checksBounds = true
+  /// The first bounded increment that the stored value does not allow. It ends the run.
+  private(set) var overdraft: (path: DocumentPath, current: StateValue)?
   private var work = 0
 
   init(stored: StateValue?, seen: StateValue?, scope: UInt64?, merger: Merger) {
@@ -35,7 +39,7 @@ struct EditRunner {
 
   /// - Parameter field: where the write is in the request.
   mutating func run(_ edits: [DocumentEdit], field: String) throws(SwarmError) {
-    for (index, edit) in edits.enumerated() {
+    for (index, edit) in edits.enumerated() where overdraft == nil {
       guard work <= EditRunner.workLimit else {
         throw .invalid(
           field: "\(field)/edits/\(index)", "too many operations for a value of this size; split the write")
@@ -62,9 +66,14 @@ struct EditRunner {
           if let edited { seen = edited }
           return
         } catch {
-          if edited == nil { return report(error, of: edit) }
+          if edited == nil || edit.bounds != nil { return report(error, of: edit) }
         }
       }
+    }
+    // A merge would add the difference without a look at the bounds.
+    guard edit.bounds == nil else {
+      let meant = seen?[path: paths[0]]
+      return merger.within(paths[0], []) { _ = $0.conflict(.notFound, meant, .none, edit.amount) }
     }
     unmerged = unmerged ?? seen
     seen = edited
@@ -188,6 +197,10 @@ struct EditRunner {
       guard try isNew(value, in: target.value, at: target.path, target.steps) else { return root }
       return target.replacing(with: try target.appending(value), in: root)
     case .increment(_, let amount): return target.replacing(with: try target.adding(amount), in: root)
+    case .boundedIncrement(_, let amount, let bounds):
+      let sum = try target.adding(amount, within: isChecked && checksBounds ? bounds : IncrementBounds())
+      if sum == .none { overdraft = (target.path, target.value ?? 0) }
+      return sum == .none ? root : target.replacing(with: sum, in: root)
     case .replaceText(let old, let new, _):
       let text = try target.replacing(UTF8String(old), with: UTF8String(new), in: try target.text())
       return target.replacing(with: .string(text), in: root)
@@ -288,7 +301,7 @@ struct EditRunner {
       span = passage.map { .lines($0.lines) } ?? .whole
       old = StateValue(wanted)
       new = StateValue(replacement)
-    case .set(_, let value, _), .append(let value, _), .insert(let value, _), .increment(_, let value): new = value
+    case .set(_, let value, _), .append(let value, _), .insert(let value, _), .increment(_, let value), .boundedIncrement(_, let value, _): new = value
     case .remove, .move, .section: break
     }
     merger.within(failure.path, failure.steps) { _ = $0.conflict(failure.reason, old, found, new, at: span) }

@@ -28,14 +28,12 @@ extension Swarm {
       return try await inTurn(at: job.keys) { () throws(SwarmError) in
         try await merge(job, for: command, readsBack: readsBack)
       }
-    } catch .refused(.document(.checkFailed(let key, let path))) where request.id != nil {
-      // The caller will run its function again. This entry uses up the ID, so that a delayed duplicate of the request
-      // cannot commit as well.
-      let entry = Entry(
-        author: request.author, via: request.via, id: id, requestHash: command.hash, action: .failedCheck(key, path))
-      return try await submit(entry).get()
     } catch .refused(let refusal) {
-      return Aftermath(Outcome(revision: 0, result: .refused(refusal)), [])
+      guard request.id != nil, let action = refusal.actionUsingUpID else {
+        return Aftermath(Outcome(revision: 0, result: .refused(refusal)), [])
+      }
+      let entry = Entry(author: request.author, via: request.via, id: id, requestHash: command.hash, action: action)
+      return try await submit(entry).get()
     }
   }
 
@@ -45,6 +43,7 @@ extension Swarm {
     let request = command.request
     let memory = options.memory?.reservation(for: .work, of: name)
     defer { memory?.release() }
+    let question = request.question == nil ? nil : try await preparedQuestion(of: command)
     for _ in 0..<Swarm.mergeAttempts {
       guard let plan = try await plan(job, for: command, memory) else {
         return try await drive(RequestOperation(request, id: command.id, readsBack: readsBack))
@@ -55,6 +54,10 @@ extension Swarm {
         body: isConflict ? .write(plan.writes) : job.body(with: plan.writes))
       planned.demands = request.needsSnapshots ? [] : request.demands
       planned.stage = plan.stage
+      if !isConflict, let question {
+        try await requireAnswerable(question, after: plan.writes)
+        planned.question = question
+      }
       if plan.needsRehearsal, case .planned(var terms) = plan.stage,
         let rehearsal = try await drive(RehearsalOperation(planned, id: command.id, hash: command.hash))
       {
@@ -153,6 +156,18 @@ extension Swarm {
     for key in keys {
       documentTurns[key]?.leave()
       if documentTurns[key]?.isFree == true { documentTurns[key] = nil }
+    }
+  }
+}
+
+extension Refusal {
+  /// The entry that makes a refusal final although the state may change back. Without it, a delayed duplicate of the
+  /// request could commit after its caller has been told that nothing was written.
+  fileprivate var actionUsingUpID: Entry.Action? {
+    switch self {
+    case .document(.checkFailed(let key, let path)): .failedCheck(key, path)
+    case .document(.outOfBounds(let key, let path, let current)): .failedBound(key, path, current: current)
+    default: nil
     }
   }
 }

@@ -59,7 +59,9 @@ struct TaskAttempt: Sendable {
     // A child task would let a handler that ignores cancellation block the worker forever.
     let running = Task {
       do {
-        let result = try await CopyCaller.runAsHandler { try await handler(lease) }
+        let result = try await TaskAttempt.$currentTask.withValue(lease.token.task) {
+ try await CopyCaller.runAsHandler { try await handler(lease) }
+}
         events.continuation.yield(.handlerEnded(.success(result)))
       } catch {
         events.continuation.yield(.handlerEnded(.failure(error)))
@@ -199,6 +201,26 @@ struct TaskAttempt: Sendable {
         options.onError(error, lease)
         guard (try? await options.clock.sleep(for: WorkerOptions.outageDelay)) != nil else { throw error }
       }
+    }
+  }
+}
+
+extension TaskAttempt {
+  /// The task whose handler is running.
+  @TaskLocal private static var currentTask: TaskID?
+
+  /// Submits a question or a proposal with the running handler's task, unless it has one.
+  ///
+  /// - Parameter isOptional: whether to submit it without the task to a hub before release 0.8.0, which rejects the field.
+  static func addingTask<Request, Result>(
+    to request: Request, at field: WritableKeyPath<Request, TaskID?>, isOptional: Bool,
+    _ submit: (Request) async throws(SwarmError) -> Result
+  ) async throws(SwarmError) -> Result {
+    guard request[keyPath: field] == nil, let currentTask else { return try await submit(request) }
+    var linked = request
+    linked[keyPath: field] = currentTask
+    do { return try await submit(linked) } catch .invalid(field: "/task", _) where isOptional {
+      return try await submit(request)
     }
   }
 }

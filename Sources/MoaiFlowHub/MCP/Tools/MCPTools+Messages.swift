@@ -19,6 +19,7 @@ extension MCPTool {
         text("role", about: "A label that says who should answer, such as \"designer\"."),
         object(
           "on_answer", about: "For each answer, writes as in state_update: {\"yes\": [...]}."),
+        text("task"), text("name", about: "With a task that you hold: makes its retries get the first answer."),
         waitTime(for: "the answer"),
       ], whole: "the question was asked; questions_list shows it in full",
       handler: { try await $0.ask() }),

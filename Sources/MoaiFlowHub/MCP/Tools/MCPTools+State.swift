@@ -46,7 +46,7 @@ extension MCPTool {
         Edit a shared document (JSON or text). Ops apply together, and merge with others' edits. \
         These need no base: {"op":"replace_text","path":"/notes","old":"occurs once","new":"…"}, \
         {"op":"append","path":"/log","value":…}, {"op":"insert","path":"/todos/id=3","value":…} before an item, \
-        {"op":"move","from":"/a/2","path":"/a/0"}, {"op":"increment","path":"/n","by":1}. \
+        {"op":"move","from":"/a/2","path":"/a/0"}, {"op":"increment","path":"/n","by":-3,"min":0} (or "max"). \
         {"op":"set","path":"/a/b","value":…} and "remove" need base, or "old", unless the path is new. \
         Omit path for a text key. In Markdown, add "section":"HEADING" to append, set or remove, or use \
         {"op":"move","section":"A","before":"B"} (or "after"). After reading a diff, \

@@ -58,7 +58,7 @@ extension Entry {
   /// Whether the entry patches a document, or keeps or settles a refused write.
   var isAboutDocuments: Bool {
     switch action {
-    case .write, .conflict, .failedCheck: true
+    case .write, .conflict, .failedCheck, .failedBound: true
     case .command, .submission, .approval, .copies, .settingsChange, .selectiveClaim, .erasure, .notificationClaim,
       .agentSweep:
       false

@@ -244,7 +244,7 @@ struct PlainModel {
     if let id = entry.action.settles, !keptWrites.contains(id) { return .refused(.document) }
     switch entry.action {
     // Simulated agents send no conditional settings. `BankWorld` checks transactions and approved changes.
-    case .failedCheck: return .refused(.document)
+    case .failedCheck, .failedBound: return .refused(.document)
     case .command, .settingsChange, .submission, .approval, .selectiveClaim, .erasure: return decide(entry)
     case .write(_, let terms):
       let verdict = decide(entry)
