@@ -13128,6 +13128,98 @@ def _updated_value(key: str, draft: JSON, returned: JSON) -> JSON:
         "return the new value, or use merge to write null")
 
 
+# _call_log.py: Decides whether the calls of one run of a transaction allow its commit. It has no I/O.
+
+# The most calls that may start after the function has returned. It ends a loop that the function has left behind.
+_MAX_LATE_CALLS = 10_000
+
+
+class _RunPhase(enum.Enum):
+    RUNNING = enum.auto()
+    # The function has returned. Reads still work, so that the code after them can show whether it writes.
+    RETURNED = enum.auto()
+    ENDED = enum.auto()
+
+
+class _CallKind(enum.Enum):
+    READ = enum.auto()
+    # It writes only if its draft is changed.
+    EDIT = enum.auto()
+    WRITE = enum.auto()
+
+
+@dataclass(eq=False)
+class _TransactionCall:
+    kind: _CallKind
+    method: str
+    key: object
+
+    def __str__(self) -> str:
+        return f"tx.{self.method}({self.key!r})"
+
+
+class _CallLog:
+    """The commit has the change as it was when the function returned. A write that is not part of it fails the run."""
+
+    def __init__(self) -> None:
+        self.phase = _RunPhase.RUNNING
+        self.running: list[_TransactionCall] = []
+        self.finished = 0
+        # The errors of edits and writes.
+        self.errors: list[BaseException] = []
+        self._late_starts = 0
+        self._late: _TransactionCall | None = None
+
+    def check_not_ended(self) -> None:
+        if self.phase is _RunPhase.ENDED:
+            raise RuntimeError("the transaction has ended; use it only until its function returns")
+
+    @contextlib.contextmanager
+    def recording(self, call: _TransactionCall) -> Iterator[None]:
+        """A call that is cancelled counts for nothing, because the program has withdrawn it."""
+        self.check_not_ended()
+        self._check_in_time(call)
+        self._late_starts += self.phase is _RunPhase.RETURNED
+        if self._late_starts > _MAX_LATE_CALLS:
+            raise RuntimeError(f"the transaction's function has returned, and {_MAX_LATE_CALLS} calls have followed")
+        self.running.append(call)
+        try:
+            yield
+        except Exception as error:
+            if call.kind is not _CallKind.READ:
+                self.errors.append(error)
+            self._note_if_late(call)
+            raise
+        finally:
+            self.running.remove(call)
+            self.finished += 1
+        self._check_in_time(call)
+
+    def check_complete(self, unstarted: list[_TransactionCall]) -> None:
+        """Raises RuntimeError if the change may lack a write."""
+        unfinished = [call for call in self.running + unstarted if call.kind is not _CallKind.READ]
+        if call := self._late or next(iter(unfinished), None):
+            raise _unfinished_error(str(call))
+
+    def _check_in_time(self, call: _TransactionCall) -> None:
+        self._note_if_late(call)
+        if self._is_late(call):
+            raise _unfinished_error(str(call))
+
+    def _note_if_late(self, call: _TransactionCall) -> None:
+        if self._is_late(call):
+            self._late = self._late or call
+
+    def _is_late(self, call: _TransactionCall) -> bool:
+        return call.kind is _CallKind.WRITE and self.phase is _RunPhase.RETURNED
+
+
+def _unfinished_error(subject: str) -> RuntimeError:
+    return RuntimeError(
+        f"the transaction's function returned before {subject} had finished, so nothing was committed; wait for each "
+        "task or thread that uses the transaction, and with AsyncHub await each call")
+
+
 # _mutable_drafts.py: The objects that `Transaction.edit` returns, and their place in a key's draft.
 
 class _MutableDraft:
@@ -13140,6 +13232,7 @@ class _MutableDraft:
         self.container = container
         self.path = path
         self.model = None if model is None else model.model
+        self._type = model
         self._typed: _TypedDraft[object] | None = None if model is None else _TypedDraft(model, _freeze(container))
         self.value: JSON = container if self._typed is None else self._typed.value
 
@@ -13153,6 +13246,18 @@ class _MutableDraft:
         else:
             self.container.clear()
             self.container.update(edited)
+
+    def fingerprint(self) -> bytes:
+        content = self.container if self._type is None else self._type.dump(self.value, checks_types=False)
+        # Version 2 of marshal does not depend on the identity of objects.
+        try:
+            return marshal.dumps(content, 2)
+        except ValueError:  # The function has put a model or a Decimal into the draft.
+            return marshal.dumps(_plain_copy(content), 2)
+
+    def differs_from(self, fingerprint: bytes) -> bool:
+        # A model whose serializer reads the clock has no stable fingerprint.
+        return fingerprint != self.fingerprint() == self.fingerprint()
 
 
 def _containers_in(value: JSON) -> Iterator[JSON]:
@@ -13324,6 +13429,10 @@ class _KeyDraft:
             else {"state_key": self._key, "check": part.check}
             for part in self._parts.values()]
 
+    @property
+    def mutable_drafts(self) -> Collection[_MutableDraft]:
+        return self._drafts.values()
+
     def finish(self) -> dict[str, JSON] | None:
         """Returns the key's one write, or None if nothing has changed."""
         for draft in self._drafts.values():
@@ -13468,18 +13577,19 @@ class _ReadRequest:
 class _TransactionState:
     """All accepted reads have the values that the swarm had at one revision."""
 
-    def __init__(self) -> None:
+    def __init__(self, calls: _CallLog) -> None:
+        self._calls = calls
         self._drafts: dict[str, _KeyDraft] = {}
         self._reads = 0
         self._epoch = ""
         self._revision = 0
         # The failed check that has ended this run.
         self.failed_check: HubError | None = None
-        self.has_ended = False
+        # The fingerprints of the drafts that must no longer change.
+        self._watched: dict[_MutableDraft, bytes] = {}
 
     def check_usable(self) -> None:
-        if self.has_ended:
-            raise RuntimeError("the transaction has ended; use it only until its function returns")
+        self._calls.check_not_ended()
         if self.failed_check is not None:
             raise self.failed_check
 
@@ -13528,6 +13638,25 @@ class _TransactionState:
         """Returns the writes."""
         return [write for draft in self._drafts.values() if (write := draft.finish())]
 
+    @property
+    def has_drafts(self) -> bool:
+        return any(draft.mutable_drafts for draft in self._drafts.values())
+
+    def watch_drafts(self) -> None:
+        """Remembers the value of each draft that is not watched yet."""
+        for key_draft in self._drafts.values():
+            for each in key_draft.mutable_drafts:
+                if each not in self._watched:
+                    self._watched[each] = each.fingerprint()
+
+    def changed_draft(self) -> str | None:
+        """Returns the key and the path of a watched draft that has changed."""
+        for key, key_draft in self._drafts.items() if self._watched else ():
+            for each in key_draft.mutable_drafts:
+                if each in self._watched and each.differs_from(self._watched[each]):
+                    return key + each.path
+        return None
+
     def _request(self, parts: list[_KeyPath], body: dict[str, JSON], must_confirm: bool) -> _ReadRequest:
         if self._reads > _MAX_EAGER_CHECKS * len(parts) and not must_confirm:
             return _ReadRequest(parts, body, None)
@@ -13552,12 +13681,81 @@ def _path_field(path: _Path) -> dict[str, JSON]:
     return {"path": _format_path(path)} if path else {}
 
 
+# _sync/transaction_calls.py: Follows a transaction's calls through threads. `_async/transaction_calls.py` has the same
+# interface.
+
+_Method = TypeVar("_Method", bound=Callable[..., Any])
+
+# These modules catch the error that ends a thread or a job of a pool.
+_THREAD_MODULES = ("threading", "concurrent.futures.thread")
+
+
+class _Calls:
+    """The calls of one run."""
+
+    def __init__(self) -> None:
+        self.log = _CallLog()
+        # Guards the log and the transaction's state. A call holds it except during a request.
+        self.lock = threading.RLock()
+
+    @staticmethod
+    def tracked(kind: _CallKind) -> Callable[[_Method], _Method]:
+        """Decorates a transaction's method."""
+        def decorate(method: _Method) -> _Method:
+            @functools.wraps(method)
+            def run(tx: Any, /, *arguments: Any, **options: Any) -> Any:
+                call = _TransactionCall(kind, method.__name__, arguments[0] if arguments else options.get("key"))
+                with tx._calls.lock, tx._calls.log.recording(call):
+                    return method(tx, *arguments, **options)
+
+            return cast(_Method, run)
+
+        return decorate
+
+    @contextlib.contextmanager
+    def unlocked(self) -> Iterator[None]:
+        self.lock.release()
+        try:
+            yield
+        finally:
+            self.lock.acquire()
+
+    @staticmethod
+    def quiet_pauses(*, is_shared: bool, has_drafts: bool) -> int:
+        """How many pauses without a call show that no late write is about to arrive.
+
+        More would catch a slower thread, but delay each program that merely keeps a reference to its transaction.
+        """
+        return 20 if is_shared and threading.active_count() > 1 else 0
+
+    @staticmethod
+    def pause() -> None:
+        time.sleep(0.0005)
+
+    @staticmethod
+    def unstarted_writes() -> list[_TransactionCall]:
+        """Returns nothing, because a blocking call starts at once."""
+        return []
+
+    def unseen_error(self) -> BaseException | None:
+        """Returns the error of an edit or a write, if it has ended a thread or a job and was not raised elsewhere."""
+        for error in self.log.errors:
+            # Each frame that an error reaches becomes the head of its traceback.
+            if error.__traceback__ and error.__traceback__.tb_frame.f_globals.get("__name__") in _THREAD_MODULES:
+                return error
+        return None
+
+
 # _sync/transaction.py: Runs a function over several keys, and repeats it until nothing that it has read has changed.
 
 _Returned = TypeVar("_Returned")
 _Default = TypeVar("_Default")
 
 _DEFAULT_ATTEMPTS = 100
+# The most seconds that a commit waits for the calls that its function has left behind. With less, a slow read could
+# hide the write that follows it. With more, an abandoned read could delay the commit for longer.
+_MAX_LATE_CALL_WAIT = 5.0
+_LATE_CALL_POLL_INTERVAL = 0.001
 _REPAIR_IN_TRANSACTION = "pass initial if it is absent, or replace it with set"
 
 
@@ -13570,12 +13768,17 @@ class Transaction:
 
     A `path` works as in `Edit`, and limits that check to a part of the key. A path with an index checks the whole list,
     and one with "id=" checks only the item. A transaction cannot list keys, so keep an index in a key of its own.
+
+    Finish every write before the function returns. If one is unfinished or arrives later, but before the commit is
+    sent, the transaction raises RuntimeError and commits nothing. A write whose error the program never receives also
+    fails the transaction. An abandoned read fails nothing.
     """
 
     def __init__(self, swarm: Swarm, patience: float | None) -> None:
         self._swarm = swarm
         self._patience = patience
-        self._state = _TransactionState()
+        self._calls = _Calls()
+        self._state = _TransactionState(self._calls.log)
 
     @overload
     def read(self, key: str, type: None = None, *, path: str = ..., default: JSON = ...) -> JSON: ...
@@ -13588,6 +13791,7 @@ class Transaction:
         self, key: str, type: type[_Value], *, path: str = ..., default: _Default
     ) -> _Value | _Default: ...
 
+    @_Calls.tracked(_CallKind.READ)
     def read(self, key: str, type: _ModelClass | None = None, *, path: str = "", default: JSON = None) -> JSON:
         """Returns the value or its part at `path`, or `default` if that is absent. Changing the result has no effect.
 
@@ -13620,8 +13824,12 @@ class Transaction:
         """
         if isinstance(keys, (str, bytes)):
             raise TypeError(f"keys must be a list of keys, not {keys!r}; use read for one key")
+        # The iterable can wait for other calls, so it must be used up before this call begins.
+        return self._read_many(list(keys), type, path, default)
+
+    @_Calls.tracked(_CallKind.READ)
+    def _read_many(self, keys: list[str], type: _ModelClass | None, path: str, default: JSON) -> list[JSON]:
         self._state.check_usable()
-        keys = list(keys)
         drafts = {key: self._state.draft(key) for key in keys}
         models = {key: _model_of(key, path, type) for key in drafts}
         segments = _parse_path(path)
@@ -13634,6 +13842,7 @@ class Transaction:
     @overload
     def edit(self, key: str, type: type[_Value], *, path: str = ..., initial: _Value = ...) -> _Value: ...
 
+    @_Calls.tracked(_CallKind.EDIT)
     def edit(
         self, key: str, type: _ModelClass | None = None, *, path: str = "", initial: JSON = _OMITTED
     ) -> JSON:
@@ -13656,8 +13865,12 @@ class Transaction:
         else:
             initial = _plain_copy(initial if model is None else _initial_document(model, initial))
         segments = _parse_path(path)
-        return (self._open(key, segments)).edit(segments, model, initial)
+        draft = (self._open(key, segments)).edit(segments, model, initial)
+        if self._calls.log.phase is _RunPhase.RETURNED:
+            self._state.watch_drafts()
+        return draft
 
+    @_Calls.tracked(_CallKind.WRITE)
     def set(self, key: str, value: JSON, *, path: str = "") -> None:
         """Replaces the value or its part at `path`. A model keeps the unknown fields of a value of its type."""
         plain = _plain_copy(value)
@@ -13667,15 +13880,18 @@ class Transaction:
             _keep_unknown_fields(value, plain, draft.read(segments))
         draft.set(segments, plain)
 
+    @_Calls.tracked(_CallKind.WRITE)
     def remove(self, key: str, *, path: str = "") -> None:
         """Deletes the key, or removes its part at `path`. It does nothing if that is absent."""
         segments = _parse_path(path)
         (self._open(key, segments)).remove(segments)
 
+    @_Calls.tracked(_CallKind.WRITE)
     def append(self, key: str, value: JSON, *, path: str = "") -> None:
         """Adds an item to the end of a list, or a string to a text. It checks nothing unless you also open the part."""
         self._state.draft(key).add(_Addition("append", _parse_path(path), _plain_copy(value)))
 
+    @_Calls.tracked(_CallKind.WRITE)
     def increment(
         self, key: str, by: float | decimal.Decimal | datetime.timedelta | str = 1, *, path: str = ""
     ) -> None:
@@ -13718,26 +13934,14 @@ class Transaction:
 
     def _send(self, route: str, request: _ReadRequest, *, has: str) -> JSON:
         try:
-            return self._swarm._call(
-                "POST", route, request.body, is_read_only=True, has=has, patience=self._patience,
-                headers=self._swarm.hub._consistency.level_headers)
+            with self._calls.unlocked():
+                return self._swarm._call(
+                    "POST", route, request.body, is_read_only=True, has=has, patience=self._patience,
+                    headers=self._swarm.hub._consistency.level_headers)
         except HubError as error:
             if error.code == "check_failed":
                 self._state.failed_check = error
             raise
-
-    def _run(self, function: Callable[[Transaction], JSON]) -> PreparedChange[JSON] | HubError:
-        """Returns the failed check if a read was stale, even if the function has caught that error."""
-        state = self._state
-        try:
-            result = function(self)
-        except Exception:
-            if state.failed_check is None:
-                raise
-            return state.failed_check
-        finally:
-            state.has_ended = True
-        return state.failed_check or PreparedChange(cast(list[Write], state.finish()), state.checks, result)
 
 
 def _model_of(key: str, path: str, type: _ModelClass | None) -> _ModelType | None:
@@ -13748,6 +13952,65 @@ def _as_result(value: JSON, model: _ModelType | None, default: JSON) -> JSON:
     if value is _ABSENT:
         return default
     return value if model is None else model.read(value)
+
+
+def _run_once(
+    swarm: Swarm, function: Callable[[Transaction], JSON], patience: float | None
+) -> PreparedChange[JSON] | HubError:
+    """Returns the failed check if a read was stale, even if the function has caught that error."""
+    tx = Transaction(swarm, patience)
+    state, calls, reference = tx._state, tx._calls, weakref.ref(tx)
+    try:
+        result = function(tx)
+        _check_not_deferred(result, tx)
+        # From here on, the transaction stays alive only if the program can still call it.
+        del tx
+        with calls.lock:
+            state.check_usable()
+            calls.log.phase = _RunPhase.RETURNED
+            change = PreparedChange(cast(list[Write], state.finish()), state.checks, result)
+            if calls.quiet_pauses(is_shared=reference() is not None, has_drafts=state.has_drafts):
+                state.watch_drafts()
+        _wait_for_late_calls(swarm, calls, reference, state.has_drafts)
+        with calls.lock:
+            calls.log.phase = _RunPhase.ENDED
+            calls.log.check_complete(calls.unstarted_writes())
+            if place := state.changed_draft():
+                raise _unfinished_error(f"a change of the draft of {place}")
+            if error := calls.unseen_error():
+                raise error
+        return state.failed_check or change
+    except Exception:
+        if state.failed_check is None:
+            raise
+        return state.failed_check
+    finally:
+        calls.log.phase = _RunPhase.ENDED
+
+
+def _check_not_deferred(result: object, tx: Transaction) -> None:
+    """Fails if the function has returned a coroutine that still needs the transaction."""
+    if inspect.iscoroutine(result) and any(each is tx for each in inspect.getcoroutinelocals(result).values()):
+        raise _unfinished_error(f"the coroutine {result.__qualname__}")
+
+
+def _wait_for_late_calls(
+    swarm: Swarm, calls: _Calls, tx: weakref.ref[Transaction], has_drafts: bool
+) -> None:
+    """Lets the tasks or threads that the function has left behind continue, until they make no more calls."""
+    log = calls.log
+    deadline = time.monotonic() + min(swarm.hub.timeout, _MAX_LATE_CALL_WAIT)
+    pauses = 0
+    while time.monotonic() < deadline:
+        finished = log.finished
+        if log.running:
+            if not swarm.hub._runtime.sleep(_LATE_CALL_POLL_INTERVAL):
+                return
+        elif pauses < calls.quiet_pauses(is_shared=tx() is not None, has_drafts=has_drafts):
+            calls.pause()
+        else:
+            return
+        pauses = pauses + 1 if log.finished == finished and not log.running else 0
 
 
 def _run_transaction(
@@ -13762,7 +14025,7 @@ def _run_transaction(
     call = _Executor.adapt(function)
     pauses = _conflict_pauses()
     for attempt in range(1, attempts + 1):
-        outcome = Transaction(swarm, patience)._run(call)
+        outcome = _run_once(swarm, call, patience)
         if isinstance(outcome, HubError):
             failure = outcome
         else:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import marshal
+from collections.abc import Collection
 from dataclasses import dataclass
 
 from ._draft_edits import _after_append, _after_increment, _assign_child, _check_new_item, _plain_copy, _remove_child
@@ -173,6 +174,10 @@ class _KeyDraft:
             {"state_key": self._key, "path": _format_path(part.path), "check": part.check} if part.path
             else {"state_key": self._key, "check": part.check}
             for part in self._parts.values()]
+
+    @property
+    def mutable_drafts(self) -> Collection[_MutableDraft]:
+        return self._drafts.values()
 
     def finish(self) -> dict[str, JSON] | None:
         """Returns the key's one write, or None if nothing has changed."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import marshal
 from collections.abc import Iterator
 
 from ._draft_edits import _plain_copy
@@ -21,6 +22,7 @@ class _MutableDraft:
         self.container = container
         self.path = path
         self.model = None if model is None else model.model
+        self._type = model
         self._typed: _TypedDraft[object] | None = None if model is None else _TypedDraft(model, _freeze(container))
         self.value: JSON = container if self._typed is None else self._typed.value
 
@@ -34,6 +36,18 @@ class _MutableDraft:
         else:
             self.container.clear()
             self.container.update(edited)
+
+    def fingerprint(self) -> bytes:
+        content = self.container if self._type is None else self._type.dump(self.value, checks_types=False)
+        # Version 2 of marshal does not depend on the identity of objects.
+        try:
+            return marshal.dumps(content, 2)
+        except ValueError:  # The function has put a model or a Decimal into the draft.
+            return marshal.dumps(_plain_copy(content), 2)
+
+    def differs_from(self, fingerprint: bytes) -> bool:
+        # A model whose serializer reads the clock has no stable fingerprint.
+        return fingerprint != self.fingerprint() == self.fingerprint()
 
 
 def _containers_in(value: JSON) -> Iterator[JSON]:

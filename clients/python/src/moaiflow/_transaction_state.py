@@ -6,10 +6,12 @@ import itertools
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from ._call_log import _CallLog
 from ._errors import HubError
 from ._frozen import _ABSENT
 from ._key_draft import _KeyDraft
 from ._models import JSON
+from ._mutable_drafts import _MutableDraft
 from ._paths import _format_path, _is_within, _parse_path, _Path
 
 # With at most this many checks for each part that it reads, a request sends them at once. More would cost the hub time
@@ -34,18 +36,19 @@ class _ReadRequest:
 class _TransactionState:
     """All accepted reads have the values that the swarm had at one revision."""
 
-    def __init__(self) -> None:
+    def __init__(self, calls: _CallLog) -> None:
+        self._calls = calls
         self._drafts: dict[str, _KeyDraft] = {}
         self._reads = 0
         self._epoch = ""
         self._revision = 0
         # The failed check that has ended this run.
         self.failed_check: HubError | None = None
-        self.has_ended = False
+        # The fingerprints of the drafts that must no longer change.
+        self._watched: dict[_MutableDraft, bytes] = {}
 
     def check_usable(self) -> None:
-        if self.has_ended:
-            raise RuntimeError("the transaction has ended; use it only until its function returns")
+        self._calls.check_not_ended()
         if self.failed_check is not None:
             raise self.failed_check
 
@@ -93,6 +96,25 @@ class _TransactionState:
     def finish(self) -> list[dict[str, JSON]]:
         """Returns the writes."""
         return [write for draft in self._drafts.values() if (write := draft.finish())]
+
+    @property
+    def has_drafts(self) -> bool:
+        return any(draft.mutable_drafts for draft in self._drafts.values())
+
+    def watch_drafts(self) -> None:
+        """Remembers the value of each draft that is not watched yet."""
+        for key_draft in self._drafts.values():
+            for each in key_draft.mutable_drafts:
+                if each not in self._watched:
+                    self._watched[each] = each.fingerprint()
+
+    def changed_draft(self) -> str | None:
+        """Returns the key and the path of a watched draft that has changed."""
+        for key, key_draft in self._drafts.items() if self._watched else ():
+            for each in key_draft.mutable_drafts:
+                if each in self._watched and each.differs_from(self._watched[each]):
+                    return key + each.path
+        return None
 
     def _request(self, parts: list[_KeyPath], body: dict[str, JSON], must_confirm: bool) -> _ReadRequest:
         if self._reads > _MAX_EAGER_CHECKS * len(parts) and not must_confirm:

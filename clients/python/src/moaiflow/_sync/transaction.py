@@ -5,9 +5,13 @@ from __future__ import annotations
 
 import datetime
 import decimal
+import inspect
+import time
+import weakref
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
 
+from .._call_log import _CallKind, _RunPhase, _unfinished_error
 from .._changes import PreparedChange
 from .._draft_edits import _plain_copy
 from .._drafts import _Value
@@ -25,6 +29,7 @@ from .._transaction_state import _ReadRequest, _TransactionState
 from .._unknown_fields import _has_model, _keep_unknown_fields
 from ..types import Write
 from .concurrency import _Executor
+from .transaction_calls import _Calls
 
 if TYPE_CHECKING:
     from .swarm import Swarm
@@ -33,6 +38,10 @@ _Returned = TypeVar("_Returned")
 _Default = TypeVar("_Default")
 
 _DEFAULT_ATTEMPTS = 100
+# The most seconds that a commit waits for the calls that its function has left behind. With less, a slow read could
+# hide the write that follows it. With more, an abandoned read could delay the commit for longer.
+_MAX_LATE_CALL_WAIT = 5.0
+_LATE_CALL_POLL_INTERVAL = 0.001
 _REPAIR_IN_TRANSACTION = "pass initial if it is absent, or replace it with set"
 
 
@@ -45,12 +54,17 @@ class Transaction:
 
     A `path` works as in `Edit`, and limits that check to a part of the key. A path with an index checks the whole list,
     and one with "id=" checks only the item. A transaction cannot list keys, so keep an index in a key of its own.
+
+    Finish every write before the function returns. If one is unfinished or arrives later, but before the commit is
+    sent, the transaction raises RuntimeError and commits nothing. A write whose error the program never receives also
+    fails the transaction. An abandoned read fails nothing.
     """
 
     def __init__(self, swarm: Swarm, patience: float | None) -> None:
         self._swarm = swarm
         self._patience = patience
-        self._state = _TransactionState()
+        self._calls = _Calls()
+        self._state = _TransactionState(self._calls.log)
 
     @overload
     def read(self, key: str, type: None = None, *, path: str = ..., default: JSON = ...) -> JSON: ...
@@ -63,6 +77,7 @@ class Transaction:
         self, key: str, type: type[_Value], *, path: str = ..., default: _Default
     ) -> _Value | _Default: ...
 
+    @_Calls.tracked(_CallKind.READ)
     def read(self, key: str, type: _ModelClass | None = None, *, path: str = "", default: JSON = None) -> JSON:
         """Returns the value or its part at `path`, or `default` if that is absent. Changing the result has no effect.
 
@@ -95,8 +110,12 @@ class Transaction:
         """
         if isinstance(keys, (str, bytes)):
             raise TypeError(f"keys must be a list of keys, not {keys!r}; use read for one key")
+        # The iterable can wait for other calls, so it must be used up before this call begins.
+        return self._read_many(list(keys), type, path, default)
+
+    @_Calls.tracked(_CallKind.READ)
+    def _read_many(self, keys: list[str], type: _ModelClass | None, path: str, default: JSON) -> list[JSON]:
         self._state.check_usable()
-        keys = list(keys)
         drafts = {key: self._state.draft(key) for key in keys}
         models = {key: _model_of(key, path, type) for key in drafts}
         segments = _parse_path(path)
@@ -109,6 +128,7 @@ class Transaction:
     @overload
     def edit(self, key: str, type: type[_Value], *, path: str = ..., initial: _Value = ...) -> _Value: ...
 
+    @_Calls.tracked(_CallKind.EDIT)
     def edit(
         self, key: str, type: _ModelClass | None = None, *, path: str = "", initial: JSON = _OMITTED
     ) -> JSON:
@@ -131,8 +151,12 @@ class Transaction:
         else:
             initial = _plain_copy(initial if model is None else _initial_document(model, initial))
         segments = _parse_path(path)
-        return (self._open(key, segments)).edit(segments, model, initial)
+        draft = (self._open(key, segments)).edit(segments, model, initial)
+        if self._calls.log.phase is _RunPhase.RETURNED:
+            self._state.watch_drafts()
+        return draft
 
+    @_Calls.tracked(_CallKind.WRITE)
     def set(self, key: str, value: JSON, *, path: str = "") -> None:
         """Replaces the value or its part at `path`. A model keeps the unknown fields of a value of its type."""
         plain = _plain_copy(value)
@@ -142,15 +166,18 @@ class Transaction:
             _keep_unknown_fields(value, plain, draft.read(segments))
         draft.set(segments, plain)
 
+    @_Calls.tracked(_CallKind.WRITE)
     def remove(self, key: str, *, path: str = "") -> None:
         """Deletes the key, or removes its part at `path`. It does nothing if that is absent."""
         segments = _parse_path(path)
         (self._open(key, segments)).remove(segments)
 
+    @_Calls.tracked(_CallKind.WRITE)
     def append(self, key: str, value: JSON, *, path: str = "") -> None:
         """Adds an item to the end of a list, or a string to a text. It checks nothing unless you also open the part."""
         self._state.draft(key).add(_Addition("append", _parse_path(path), _plain_copy(value)))
 
+    @_Calls.tracked(_CallKind.WRITE)
     def increment(
         self, key: str, by: float | decimal.Decimal | datetime.timedelta | str = 1, *, path: str = ""
     ) -> None:
@@ -193,26 +220,14 @@ class Transaction:
 
     def _send(self, route: str, request: _ReadRequest, *, has: str) -> JSON:
         try:
-            return self._swarm._call(
-                "POST", route, request.body, is_read_only=True, has=has, patience=self._patience,
-                headers=self._swarm.hub._consistency.level_headers)
+            with self._calls.unlocked():
+                return self._swarm._call(
+                    "POST", route, request.body, is_read_only=True, has=has, patience=self._patience,
+                    headers=self._swarm.hub._consistency.level_headers)
         except HubError as error:
             if error.code == "check_failed":
                 self._state.failed_check = error
             raise
-
-    def _run(self, function: Callable[[Transaction], JSON]) -> PreparedChange[JSON] | HubError:
-        """Returns the failed check if a read was stale, even if the function has caught that error."""
-        state = self._state
-        try:
-            result = function(self)
-        except Exception:
-            if state.failed_check is None:
-                raise
-            return state.failed_check
-        finally:
-            state.has_ended = True
-        return state.failed_check or PreparedChange(cast(list[Write], state.finish()), state.checks, result)
 
 
 def _model_of(key: str, path: str, type: _ModelClass | None) -> _ModelType | None:
@@ -223,6 +238,65 @@ def _as_result(value: JSON, model: _ModelType | None, default: JSON) -> JSON:
     if value is _ABSENT:
         return default
     return value if model is None else model.read(value)
+
+
+def _run_once(
+    swarm: Swarm, function: Callable[[Transaction], JSON], patience: float | None
+) -> PreparedChange[JSON] | HubError:
+    """Returns the failed check if a read was stale, even if the function has caught that error."""
+    tx = Transaction(swarm, patience)
+    state, calls, reference = tx._state, tx._calls, weakref.ref(tx)
+    try:
+        result = function(tx)
+        _check_not_deferred(result, tx)
+        # From here on, the transaction stays alive only if the program can still call it.
+        del tx
+        with calls.lock:
+            state.check_usable()
+            calls.log.phase = _RunPhase.RETURNED
+            change = PreparedChange(cast(list[Write], state.finish()), state.checks, result)
+            if calls.quiet_pauses(is_shared=reference() is not None, has_drafts=state.has_drafts):
+                state.watch_drafts()
+        _wait_for_late_calls(swarm, calls, reference, state.has_drafts)
+        with calls.lock:
+            calls.log.phase = _RunPhase.ENDED
+            calls.log.check_complete(calls.unstarted_writes())
+            if place := state.changed_draft():
+                raise _unfinished_error(f"a change of the draft of {place}")
+            if error := calls.unseen_error():
+                raise error
+        return state.failed_check or change
+    except Exception:
+        if state.failed_check is None:
+            raise
+        return state.failed_check
+    finally:
+        calls.log.phase = _RunPhase.ENDED
+
+
+def _check_not_deferred(result: object, tx: Transaction) -> None:
+    """Fails if the function has returned a coroutine that still needs the transaction."""
+    if inspect.iscoroutine(result) and any(each is tx for each in inspect.getcoroutinelocals(result).values()):
+        raise _unfinished_error(f"the coroutine {result.__qualname__}")
+
+
+def _wait_for_late_calls(
+    swarm: Swarm, calls: _Calls, tx: weakref.ref[Transaction], has_drafts: bool
+) -> None:
+    """Lets the tasks or threads that the function has left behind continue, until they make no more calls."""
+    log = calls.log
+    deadline = time.monotonic() + min(swarm.hub.timeout, _MAX_LATE_CALL_WAIT)
+    pauses = 0
+    while time.monotonic() < deadline:
+        finished = log.finished
+        if log.running:
+            if not swarm.hub._runtime.sleep(_LATE_CALL_POLL_INTERVAL):
+                return
+        elif pauses < calls.quiet_pauses(is_shared=tx() is not None, has_drafts=has_drafts):
+            calls.pause()
+        else:
+            return
+        pauses = pauses + 1 if log.finished == finished and not log.running else 0
 
 
 def _run_transaction(
@@ -237,7 +311,7 @@ def _run_transaction(
     call = _Executor.adapt(function)
     pauses = _conflict_pauses()
     for attempt in range(1, attempts + 1):
-        outcome = Transaction(swarm, patience)._run(call)
+        outcome = _run_once(swarm, call, patience)
         if isinstance(outcome, HubError):
             failure = outcome
         else:
