@@ -6,56 +6,55 @@ import {checkPointer} from "../copy/values/texts.js";
 import {segmentsOf} from "../copy/values/tree.js";
 import {MoaiFlowError} from "../errors.js";
 import type {Check} from "../generated/requests.js";
+import {CallQueue} from "./call-queue.js";
 import {ConsistentReads} from "./consistent-reads.js";
 import {describePart, Fetched, KeyDraft} from "./key-draft.js";
 import type {Path} from "./paths.js";
 import type {DraftOptions, IncrementOptions, PartOptions, PreparedChange} from "./types.js";
 import type {HubTransaction, TransactionFunction} from "./types.js";
 
-/** One call of a transaction's function. Its steps wait for each other, so that each read confirms all earlier ones. */
+/** One call of a transaction's function. */
 export class TransactionRun implements HubTransaction {
-  /** The error of the first step that has failed. */
-  failure: {error: unknown}|undefined;
   private readonly drafts = new Map<string, KeyDraft>();
   /** What `edit` has returned, by key and path. */
   private readonly handles = new Map<string, Draft<unknown>>();
   /** All keys share it, so that a part keeps its floats when it moves to another key. */
   private readonly drafting: Drafting;
   private readonly reads: ConsistentReads;
-  /** Resolves when all steps so far have ended. It never rejects. */
-  private steps: Promise<unknown> = Promise.resolve();
-  private hasEnded = false;
+  private readonly calls: CallQueue;
 
-  constructor(private readonly api: Api, private readonly signal: AbortSignal) {
+  constructor(private readonly api: Api, signal: AbortSignal) {
     this.drafting = new Drafting(api.transport.exactFloats);
     this.reads = new ConsistentReads(api, signal);
+    this.calls = new CallQueue(signal);
   }
 
-  /** Calls the function, waits for the steps that it has not awaited, and returns what it has changed. */
-  async prepare<Result>(change: TransactionFunction<Result, HubTransaction>): Promise<PreparedChange<Result>> {
-    let result: Result;
-    try {
-      result = await change(this);
-    } finally {
-      this.hasEnded = true;
-    }
-    await this.steps;
-    if (this.failure) throw this.failure.error;
-    const writes = [...this.drafts.values()].flatMap(draft => draft.write() ?? []);
-    return {writes, checks: this.checks, result};
+  /** The first error that keeps the run from committing. */
+  get failure(): {error: unknown}|undefined {
+    return this.calls.failure;
+  }
+
+  /** Calls the function, waits for the calls that it has not awaited, and returns what it has changed. */
+  prepare<Result>(change: TransactionFunction<Result, HubTransaction>): Promise<PreparedChange<Result>> {
+    return this.calls.run(() => change(this), result => {
+      const writes = [...this.drafts.values()].flatMap(draft => draft.write() ?? []);
+      return {writes, checks: this.checks, result};
+    });
   }
 
   read<T>(key: string, options: PartOptions = {}): Promise<Frozen<T>|undefined> {
-    return this.step(key, options, async (draft, path) => {
+    return this.calls.read(async () => {
+      const draft = this.draftOf(key);
+      const path = pathOf(options);
       await this.open([key], path);
       return this.frozen<T>(draft, path);
     });
   }
 
   readMany<T>(keys: readonly string[], options: PartOptions = {}): Promise<Array<Frozen<T>|undefined>> {
-    // The caller may change its array before this step has its turn.
+    // The caller may change its array before this call has its turn.
     const listed: string[]|undefined = Array.isArray(keys) ? [...keys] : undefined;
-    return this.enqueue(async () => {
+    return this.calls.read(async () => {
       if (!listed) throw new TypeError(`the keys must be an array, such as ["seats", "prices"], not ${String(keys)}`);
       const path = pathOf(options);
       await this.open(listed, path);
@@ -64,7 +63,7 @@ export class TransactionRun implements HubTransaction {
   }
 
   edit<T>(key: string, options: DraftOptions<T> = {}): Promise<Draft<T>> {
-    return this.step(key, options, async (draft, path) => {
+    return this.write("edit", key, options, async (draft, path) => {
       await this.open([key], path);
       if (options.initial !== undefined) draft.initialize(path, options.initial);
       if (draft.valueAt(path) === undefined) {
@@ -75,46 +74,35 @@ export class TransactionRun implements HubTransaction {
   }
 
   set(key: string, value: unknown, options: PartOptions = {}): Promise<void> {
-    return this.step(key, options, async (draft, path) => {
+    return this.write("set", key, options, async (draft, path) => {
       await this.open([key], path);
       draft.set(path, value);
     });
   }
 
   remove(key: string, options: PartOptions = {}): Promise<void> {
-    return this.step(key, options, async (draft, path) => {
+    return this.write("remove", key, options, async (draft, path) => {
       await this.open([key], path);
       draft.remove(path);
     });
   }
 
   append(key: string, value: unknown, options: PartOptions = {}): Promise<void> {
-    return this.step(key, options, (draft, path) => draft.append(path, value));
+    return this.write("append", key, options, (draft, path) => draft.append(path, value));
   }
 
   increment(key: string, options: IncrementOptions = {}): Promise<void> {
-    return this.step(key, options, (draft, path) => draft.increment(path, options.by ?? 1));
+    return this.write("increment", key, options, (draft, path) => draft.increment(path, options.by ?? 1));
   }
 
   private get checks(): Check[] {
     return [...this.drafts.values()].flatMap(draft => draft.checks);
   }
 
-  private step<T>(key: string, options: PartOptions, action: (draft: KeyDraft, path: Path) => T | Promise<T>):
-      Promise<T> {
-    return this.enqueue(() => action(this.draftOf(key), pathOf(options)));
-  }
-
-  private enqueue<T>(action: () => T | Promise<T>): Promise<T> {
-    if (this.hasEnded && !this.failure) return Promise.reject(endedError());
-    const done = this.steps.then(() => {
-      if (this.failure) throw this.failure.error;
-      this.signal.throwIfAborted();
-      return action();
-    });
-    // This also handles the rejection of a step that the function has not awaited yet. `prepare` reports it.
-    this.steps = done.catch((error: unknown) => this.failure ??= {error});
-    return done;
+  private write<T>(
+      method: string, key: string, options: PartOptions,
+      action: (draft: KeyDraft, path: Path) => T | Promise<T>): Promise<T> {
+    return this.calls.write(method, key, () => action(this.draftOf(key), pathOf(options)));
   }
 
   private draftOf(key: string): KeyDraft {
@@ -131,7 +119,13 @@ export class TransactionRun implements HubTransaction {
     });
     while (missing.length > 0) {
       const fetched = await this.reads.fetch(missing, this.checks);
-      missing.splice(0, fetched.length).forEach(({key}, index) => this.draftOf(key).open(fetched[index] as Fetched));
+      try {
+        missing.splice(0, fetched.length).forEach(({key}, index) => this.draftOf(key).open(fetched[index] as Fetched));
+      } catch (error) {
+        // An earlier write does not fit the part and is lost, even if this read is abandoned.
+        this.calls.fail(error);
+        throw error;
+      }
     }
   }
 
@@ -144,7 +138,7 @@ export class TransactionRun implements HubTransaction {
     const name = JSON.stringify([key, path]);
     const get = (): unknown => draft.valueAt(path);
     const set = (value: unknown): void => {
-      if (this.hasEnded) throw endedError();
+      this.calls.checkNotEnded();
       draft.assign(path, value);
     };
     const handle =
@@ -162,8 +156,4 @@ function pathOf(options: PartOptions): Path {
   const {path = ""} = options;
   checkPointer(path);
   return segmentsOf(path);
-}
-
-function endedError(): MoaiFlowError {
-  return new MoaiFlowError("the transaction has ended; await each of its calls before your function returns");
 }

@@ -27,7 +27,11 @@ export interface IncrementOptions extends PartOptions {
  * writes are committed only if every part that you have opened still has its value. Type arguments are not checked.
  *
  * Calls take effect in the order in which you make them, also within `Promise.all`. If a call fails, all later calls
- * fail too, and the run commits nothing even if you catch the error.
+ * fail too, and the run commits nothing even if you catch the error. Only a read whose value nothing waits for
+ * fails alone.
+ *
+ * The commit waits for calls that you have not awaited. A write or an `edit` that starts after your function has
+ * returned, but before the commit is sent, fails the transaction.
  */
 export interface Transaction {
   /** Returns a read-only snapshot, or undefined if the key or the part is absent. */
