@@ -53,11 +53,7 @@ class Steps:
         self._driver.send("cancel", {"call": self._calls[operation]})
 
     def finish(self, operation: str, returns: JSON = None, fails: str | None = None) -> None:
-        def outcomes() -> list[JSON]:
-            return [message for message in self._driver.messages(self._calls[operation]) if "batch" not in message]
-
-        _until(lambda: len(outcomes()), 1)
-        (outcome,) = outcomes()
+        outcome = self._outcome(operation)
         expected = {"error": fails} if fails else {"result": returns}
         assert _canonical({name: outcome.get(name, "missing") for name in expected}) == _canonical(expected), outcome
 
@@ -75,6 +71,46 @@ class Steps:
             return values
 
         _until(lambda: _canonical(replica()), _canonical(state))
+
+    def transact(
+        self, script: list[JSON], before: dict[str, JSON] | None = None, after: dict[str, JSON] | None = None,
+        via: Sequence[str] = ("transact",), attempts: int = 100, runs: list[JSON] | None = None,
+        fails: str | None = None, may_fail: str | None = None,
+    ) -> None:
+        after = after or {}
+        for way in via:
+            if before is not None:
+                reset = [{"remove": key} for key in after if key not in before]
+                reset += [{"set": key, "value": value} for key, value in before.items()]
+                assert (failure := self._run_script(reset)["failure"]) is None, failure
+            report = self._run_script(script, way, attempts)
+            context = f"via {way}: {report}"
+            expected = after
+            if report["failure"] is None:
+                assert fails is None, context
+            else:
+                assert (pattern := fails or may_fail) and re.search(pattern, report["failure"]), context
+                expected = after if fails else {key: (before or {}).get(key) for key in after}
+            assert runs is None or _canonical(report["runs"]) == _canonical(runs), context
+            stored = {key: self._result_of("get", {"key": key}) for key in expected}
+            assert _canonical(stored) == _canonical(expected), f"{context}, stored {stored}"
+
+    def _run_script(self, script: list[JSON], via: str = "transact", attempts: int = 100) -> JSON:
+        return self._result_of("transact", {"script": script, "via": via, "attempts": attempts})
+
+    def _result_of(self, operation: str, args: dict[str, JSON]) -> JSON:
+        self.start(operation, args)
+        outcome = self._outcome(operation)
+        assert "result" in outcome, outcome
+        return outcome["result"]
+
+    def _outcome(self, operation: str) -> JSON:
+        def outcomes() -> list[JSON]:
+            return [message for message in self._driver.messages(self._calls[operation]) if "batch" not in message]
+
+        _until(lambda: len(outcomes()), 1)
+        (outcome,) = outcomes()
+        return outcome
 
     # The hub
 

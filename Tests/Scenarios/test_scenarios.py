@@ -61,7 +61,7 @@ class Scenarios:
     def __init_subclass__(cls):
         super().__init_subclass__()
         for name, scenario in load_scenarios():
-            if cls.features.issuperset(scenario.pop("needs", [])):
+            if cls.features.issuperset(scenario.pop("needs", [])) and cls.can_play(scenario):
                 assert not hasattr(cls, name), f"two scenarios are named {name}"
 
                 def test(self, scenario=scenario):
@@ -69,6 +69,10 @@ class Scenarios:
 
                 needs_real_time = scenario.keys() & {"cluster", "patience_ms", "timeout_ms"}
                 setattr(cls, name, pytest.mark.real_time(test) if needs_real_time else test)
+
+    @staticmethod
+    def can_play(scenario):
+        return True
 
     def play(self, steps, addresses=("proxy 0",), cluster=False, patience_ms=PATIENCE_MS, timeout_ms=PATIENCE_MS):
         with contextlib.ExitStack() as stack:
@@ -89,16 +93,19 @@ class Scenarios:
             player = Steps(driver, hubs, proxies)
             for index in range(len(hubs)):
                 player.expect("", has={"swarm": "default"}, hub=index)
-            for number, step in enumerate(steps, 1):
-                try:
-                    player.perform(step)
-                except (AssertionError, RuntimeError, OSError) as error:
-                    self.fail(f"step {number}, {json.dumps(step)}: {error}\nThe driver's log:\n{log.read_text()}")
+            self.perform(player, steps, log)
             self.assertEqual([fault for proxy in proxies for fault in proxy.unused_faults()], [])
+
+    def perform(self, player, steps, log):
+        for number, step in enumerate(steps, 1):
+            try:
+                player.perform(step)
+            except (AssertionError, RuntimeError, OSError) as error:
+                self.fail(f"step {number}, {json.dumps(step)}: {error}\nThe driver's log:\n{log.read_text()}")
 
 
 class TypeScript(Scenarios, unittest.TestCase):
-    features = frozenset({"worker", "give_back", "cancel_retries"})
+    features = frozenset({"worker", "give_back", "cancel_retries", "late_calls"})
 
     @classmethod
     def setUpClass(cls):
@@ -110,12 +117,12 @@ class TypeScript(Scenarios, unittest.TestCase):
 
 
 class SyncPython(Scenarios, unittest.TestCase):
-    features = frozenset({"worker", "cancel_retries"})
+    features = frozenset({"worker", "cancel_retries", "late_calls"})
     command = (sys.executable, "-B", str(HERE / "drivers" / "python_sync.py"))
 
 
 class AsyncPython(Scenarios, unittest.TestCase):
-    features = frozenset({"worker", "give_back", "cancel_retries"})
+    features = frozenset({"worker", "give_back", "cancel_retries", "late_calls"})
     command = (sys.executable, "-B", str(HERE / "drivers" / "python_async.py"))
 
 

@@ -2,14 +2,31 @@
 
 import asyncio
 import sys
+from collections.abc import Callable
 from typing import Any
 
 from moaiflow import AsyncHub
 from python_protocol import COPY_KINDS, HOUR_MS, Copies, next_call, report, report_batch, report_error
+from python_transactions import ScriptedTransaction, Work
 
 
 async def echo(task: Any) -> Any:
     return task.payload
+
+
+async def drive(work: Work) -> Any:
+    """Awaits each call that `work` yields, and passes its outcome back."""
+    resume: Callable[[Any], Any] = work.send
+    outcome = None
+    while True:
+        try:
+            call = resume(outcome)
+        except StopIteration as end:
+            return end.value
+        try:
+            resume, outcome = work.send, await call
+        except Exception as error:  # noqa: BLE001, because `work` gets it
+            resume, outcome = work.throw, error
 
 
 class AsyncDriver:
@@ -17,12 +34,16 @@ class AsyncDriver:
         self.me = hub.swarm().join("client")
         self.lease_token = ""
         self.copies = Copies()
+        self.background: list[asyncio.Task[Any]] = []
 
     async def run(self, call: dict[str, Any]) -> None:
         try:
             report(call, result=await self.perform(call))
         except BaseException as error:  # noqa: BLE001, the harness judges every outcome
             report_error(call, error)
+
+    def detach(self, work: Work) -> None:
+        self.background.append(asyncio.create_task(drive(work)))
 
     async def perform(self, call: dict[str, Any]) -> Any:
         me, key, value, wait_ms = self.me, call.get("key", ""), call.get("value"), call.get("wait_ms", 0)
@@ -59,6 +80,8 @@ class AsyncDriver:
                     report_batch(call, batch)
             case "work":
                 await me.work(echo, concurrency=call["value"])
+            case "transact":
+                return await drive(ScriptedTransaction(me, call, drive, self.detach).report())
             case unknown:
                 raise ValueError(f"unknown operation {unknown}")
         return None

@@ -6,6 +6,21 @@ from typing import Any
 
 from moaiflow import Hub
 from python_protocol import COPY_KINDS, HOUR_MS, Copies, next_call, report, report_batch, report_error
+from python_transactions import ScriptedTransaction, Work
+
+
+def drive(work: Work) -> Any:
+    """Passes each result that `work` yields back to it."""
+    result = None
+    while True:
+        try:
+            result = work.send(result)
+        except StopIteration as end:
+            return end.value
+
+
+def detach(work: Work) -> None:
+    threading.Thread(target=drive, args=(work,)).start()
 
 
 class Driver:
@@ -55,6 +70,8 @@ class Driver:
                     report_batch(call, batch)
             case "work":
                 me.work(lambda task: task.payload, concurrency=call["value"])
+            case "transact":
+                return drive(ScriptedTransaction(me, call, drive, detach).report())
             case unknown:
                 raise ValueError(f"unknown operation {unknown}")
         return None

@@ -6,6 +6,8 @@ import {Hub, HubError, NotTheHubError, UnreachableError} from "../../../clients/
 import {parse} from "../../../clients/typescript/dist/json-parser.js";
 import {stringify} from "../../../clients/typescript/dist/json.js";
 
+import {runScript} from "./transactions.mjs";
+
 const [urls, patienceMs, timeoutMs] = process.argv.slice(2);
 const options = {
   patienceMs: Number(patienceMs),
@@ -57,7 +59,7 @@ function editDocument(changes) {
   });
 }
 
-async function perform({id, op, key, value, to, wait_ms: waitMs}, signal) {
+async function perform({id, op, key, value, to, wait_ms: waitMs, ...rest}, signal) {
   switch (op) {
     case "get":
       return me.state.get(key, {signal});
@@ -102,6 +104,8 @@ async function perform({id, op, key, value, to, wait_ms: waitMs}, signal) {
       return null;
     case "work":
       return void await me.work(job => job.payload, {concurrency: value, signal});
+    case "transact":
+      return runScript(swarm, me, rest);
     default:
       throw new Error(`unknown operation ${op}`);
   }
