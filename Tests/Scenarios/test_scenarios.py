@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import unittest
 import unittest.mock
 from pathlib import Path
@@ -129,3 +130,17 @@ class AsyncPython(Scenarios, unittest.TestCase):
 class Swift(Scenarios, unittest.TestCase):
     features = frozenset({"cancel_retries"})
     command = (os.environ.get("SCENARIO_SWIFT_DRIVER"),)
+
+
+class EmbeddedSwift(Scenarios, unittest.TestCase):
+    """A swarm in the driver's memory. It has no hub and no proxy, so it plays only scripts of transactions."""
+
+    @staticmethod
+    def can_play(scenario):
+        return scenario.keys() == {"steps"} and all("transact" in step for step in scenario["steps"])
+
+    def play(self, steps):
+        with tempfile.TemporaryDirectory() as folder:
+            log = Path(folder, "driver.log")
+            with contextlib.closing(DriverProcess([*Swift.command, "embedded"], os.environ, str(log))) as driver:
+                self.perform(Steps(driver, [], []), steps, log)

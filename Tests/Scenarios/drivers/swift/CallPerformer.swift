@@ -11,11 +11,14 @@ actor CallPerformer {
 
   private static let hourMilliseconds: Int64 = 3_600_000
 
-  private let member: HubMember
+  private let agents: ScriptAgents
+  /// Nil for an embedded swarm, which performs only `get` and `transact`.
+  private let member: HubMember?
   private var leaseToken: LeaseToken?
   private var copies: DriverCopies?
 
-  init(member: HubMember) {
+  init(agents: ScriptAgents, member: HubMember?) {
+    self.agents = agents
     self.member = member
   }
 
@@ -37,9 +40,10 @@ actor CallPerformer {
     let value = call["value"] ?? StateValue.null
     let wait = Duration.milliseconds(call["wait_ms"]?.intValue ?? 0)
     let hour = Duration.milliseconds(CallPerformer.hourMilliseconds)
+    if operation == "get" { return try await read(key) }
+    if operation == "transact" { return await ScriptedTransaction(call, agents: agents).run() }
+    guard let member else { throw InvalidCall(reason: "\(operation) needs a hub") }
     switch operation {
-    case "get":
-      return try await read(key)
     case "set":
       _ = try await member.state.set(key, to: value)
     case "increment":
@@ -90,7 +94,7 @@ actor CallPerformer {
   }
 
   private func read(_ key: String) async throws -> StateValue {
-    try await member.swarm.state.read(key)?.value ?? StateValue.null
+    try await agents.client.state.read(key)?.value ?? StateValue.null
   }
 
   private func report(_ message: StateValue) {
@@ -106,7 +110,7 @@ actor CallPerformer {
     return ["key": key, "value": StateValue.null]
   }
 
-  private static func kind(of error: any Error) -> String {
+  static func kind(of error: any Error) -> String {
     // A cancelled write that may have reached the hub throws `.outcomeUnknown`.
     if Task.isCancelled { return "cancelled" }
     guard let error = error as? SwarmError else { return "unexpected" }

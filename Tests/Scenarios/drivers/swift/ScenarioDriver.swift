@@ -14,16 +14,30 @@ struct ScenarioDriver {
         exit(1)
       }
     }
+    if arguments.count == 2, arguments[1] == "embedded" {
+      let swarm = try await Swarm.open(in: InMemoryStore())
+      let agents = try await ScriptAgents { name in
+        let agent = try await swarm.join(as: name)
+        return ScriptAgent(state: agent.state, tasks: agent.tasks, questions: agent.questions)
+      }
+      return try await serve(CallPerformer(agents: agents, member: nil))
+    }
     guard arguments.count == 4, let patience = Int64(arguments[2]), let timeout = Int64(arguments[3]) else {
-      print("usage: scenario-driver URLS PATIENCE_MS TIMEOUT_MS | stored URL FOLDER")
+      print("usage: scenario-driver URLS PATIENCE_MS TIMEOUT_MS | embedded | stored URL FOLDER")
       exit(2)
     }
     var options = HubClientOptions()
     options.patience = .milliseconds(patience)
     options.timeout = .milliseconds(timeout)
-    let member = try HubClient(arguments[1], options: options).swarm().join(as: "client")
-    let performer = CallPerformer(member: member)
+    let swarm = try HubClient(arguments[1], options: options).swarm()
+    let agents = try await ScriptAgents { name in
+      let agent = try swarm.join(as: name)
+      return ScriptAgent(state: agent.state, tasks: agent.tasks, questions: agent.questions)
+    }
+    try await serve(CallPerformer(agents: agents, member: try swarm.join(as: "client")))
+  }
 
+  private static func serve(_ performer: CallPerformer) async throws {
     var running: [Int64: Task<Void, Never>] = [:]
     for await line in inputLines() {
       let call = try JSONParser().parse(line)
