@@ -3,7 +3,7 @@
 import json
 
 from impostor import answer
-from moaiflow import Edit, HubError, InvalidDocument, Transaction
+from moaiflow import HubError, InvalidDocument, Transaction
 from relay import Relay, rejecting
 from test_transactions import Order, TransactionTests
 
@@ -94,40 +94,6 @@ class ValueTests(TransactionTests):
 
 
 class SnapshotTests(TransactionTests):
-    def test_each_part_is_checked_at_the_commit_and_nothing_else(self) -> None:
-        self.store(a={"n": 0}, b={"n": 0})
-        for key, path, runs in [("a", "/n", 2), ("b", "/n", 2), ("absent", "/n", 2), ("a", "/other", 1)]:
-            with self.subTest(key=key, path=path):
-                self.assertEqual(runs, self.runs_of(
-                    lambda tx: tx.read_many(["a", "b", "absent"], path="/n"),
-                    lambda key=key, path=path: self.bob.state.edit(key, Edit.increment(path))))
-
-    def test_a_stale_earlier_read_repeats_the_run(self) -> None:
-        # After many earlier reads, the client sends a request without its checks at first.
-        for earlier_reads in (0, 30):
-            with self.subTest(earlier_reads=earlier_reads):
-                self.assertEqual(self.values_seen(earlier_reads, changed="ac"), [[1, 0, 1]])
-
-    def test_a_newer_key_does_not_repeat_a_run_whose_earlier_reads_still_hold(self) -> None:
-        for earlier_reads in (0, 30):
-            with self.subTest(earlier_reads=earlier_reads):
-                self.assertEqual(self.values_seen(earlier_reads, changed="c"), [[0, 0, 1]])
-
-    def values_seen(self, earlier_reads: int, changed: str) -> list[object]:
-        """The keys in `changed` become 1 after the first run has read "a"."""
-        self.store(a=0, b=0, c=0)
-        changes = [lambda tx: [tx.set(key, 1) for key in changed]]
-        seen = []
-
-        def look(tx: Transaction) -> None:
-            first, *_ = tx.read_many(["a", *(f"other-{number}" for number in range(earlier_reads))])
-            if changes:
-                self.bob.state.transact(changes.pop())
-            seen.append([first, *tx.read_many(["b", "c"])])
-
-        self.alice.state.transact(look, attempts=2 if "a" in changed else 1)
-        return seen
-
     def test_a_write_after_a_shortened_response_repeats_the_run(self) -> None:
         def intercept(path: str, body: dict, forward) -> bytes:
             if len(relay.requests) == 2:

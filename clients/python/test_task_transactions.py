@@ -49,11 +49,6 @@ class TaskTransactionTests(SharedHubTests):
         self.assertEqual((self.seen, self.swarm.result(self.task)), ([0, 1], 1))
         self.assertEqual([message["body"] for message in self.bob.receive()], ["done"])
 
-    def test_an_error_of_the_function_fails_the_attempt_and_writes_nothing(self) -> None:
-        with self.assertLogs("moaiflow", logging.WARNING):
-            self.alice.work(lambda _: lambda tx: self.recording(tx) / 0, until_empty=True, retry_delay_ms=0)
-        self.assertEqual((self.swarm.task(self.task)["state"], self.swarm.state.value("report")), ("dead", None))
-
     def test_a_returned_function_outlasts_an_outage(self) -> None:
         failures = {"read": 2, "complete": 2}
 

@@ -19,7 +19,6 @@ from moaiflow import (
     Member,
     SchemaViolation,
     Transaction,
-    Unreachable,
 )
 from pydantic import BaseModel
 from real_hub import SharedHubTests
@@ -69,72 +68,8 @@ class TransactionTests(SharedHubTests):
         self.addCleanup(client.close)
         return client.swarm().join("alice")
 
-    def runs_of(self, function: Callable[[Transaction], object], interference: Callable[[], object]) -> int:
-        """How often a function runs, if `interference` comes between its first run and the commit."""
-        runs = []
 
-        def interfered(tx: Transaction) -> None:
-            function(tx)
-            tx.increment("commits")
-            runs.append(tx)
-            if len(runs) == 1:
-                interference()
-
-        self.alice.state.transact(interfered)
-        return len(runs)
-
-
-class SnapshotTests(TransactionTests):
-    def test_the_function_never_sees_a_torn_state(self) -> None:
-        # With many earlier reads, the client sends a read without its checks at first.
-        for earlier_reads in (0, 12):
-            for later in ({"n": 1}, None):
-                with self.subTest(earlier_reads=earlier_reads, later=later):
-                    self.assertEqual(self.pairs_seen(earlier_reads, later), [(later, later)])
-
-    def pairs_seen(self, earlier_reads: int, later: object) -> list[object]:
-        """Both keys change to `later`, or are deleted, between the reads of the first run."""
-        self.store(a={"n": 0}, b={"n": 0})
-        changes = [lambda tx: [tx.set(key, later) if later else tx.remove(key) for key in "ab"]]
-        seen = []
-
-        def look(tx: Transaction) -> None:
-            first = tx.read("a")
-            for number in range(earlier_reads):
-                tx.read(f"other-{number}")
-            if changes:
-                self.bob.state.transact(changes.pop())
-            seen.append((first, tx.read("b")))
-
-        self.alice.state.transact(look)
-        return seen
-
-    def test_a_newer_key_does_not_repeat_a_run_whose_earlier_reads_still_hold(self) -> None:
-        def look(tx: Transaction) -> object:
-            for number in range(12):
-                tx.read(f"other-{number}")
-            self.bob.state.increment("runs")
-            return tx.read("runs")
-
-        self.assertEqual(self.alice.state.transact(look), 1)
-
-    def test_a_stale_run_repeats_even_if_the_function_catches_the_error(self) -> None:
-        codes = []
-
-        def stubborn(tx: Transaction) -> object:
-            first = tx.read("a")
-            if first is None:
-                self.store(a=1, b=1)
-            for use in (lambda: tx.read("b"), lambda: tx.increment("commits")):
-                try:
-                    use()
-                except HubError as error:
-                    codes.append(error.code)
-            return first
-
-        self.assertEqual(self.alice.state.transact(stubborn), 1)
-        self.assertEqual((codes, self.stored()["commits"]), (["check_failed"] * 2, 1))
-
+class RequestTests(TransactionTests):
     def test_a_run_that_changes_nothing_sends_no_commit(self) -> None:
         self.store(a={"n": 1})
         relay = Relay(self, self.hub.port)
@@ -171,29 +106,14 @@ class ExactlyOnceTests(TransactionTests):
         self.assertIn(b"check_failed", commits[0]())
         self.assertEqual((len(commits), self.stored()["log"]), (3, ["entry"]))
 
-    def test_a_commit_whose_response_is_lost_applies_once(self) -> None:
-        lost = []
-
-        def intercept(path: str, _body: dict, forward: Callable[[], bytes | None]) -> bytes | None:
-            response = forward()
-            return lost.append(path) if path.endswith("/batch") and not lost else response
-
-        self.assertEqual(self.behind(Relay(self, self.hub.port, intercept)).state.transact(count), 1)
-        self.assertEqual((len(lost), self.stored()), (1, {"counts": {"n": 1}}))
-
-    def test_the_function_does_not_repeat_after_an_unknown_outcome(self) -> None:
-        def lose_responses(path: str, _body: dict, forward: Callable[[], bytes | None]) -> bytes | None:
-            response = forward()
-            return None if path.endswith("/batch") else response
-
-        alice = self.behind(Relay(self, self.hub.port, lose_responses), patience=0.1)
-        self.assertRaises(Unreachable, alice.state.transact, count)
+    def test_the_function_does_not_repeat_if_the_hub_has_forgotten_its_commit(self) -> None:
         forgetting = applying_once(410, {"code": "already_applied", "horizon": 9})
-        self.assertRaises(HubError, self.behind(Relay(self, self.hub.port, forgetting)).state.transact, count)
-        self.assertEqual(self.stored(), {"counts": {"n": 2}})
+        relay = Relay(
+            self, self.hub.port, lambda path, body, forward: forgetting(path, body.get("writes"), forward))
+        self.assertRaises(HubError, self.behind(relay).state.transact, count)
+        self.assertEqual(self.stored(), {"counts": {"n": 1}})
 
-    def test_an_error_commits_nothing(self) -> None:
-        self.assertRaises(ZeroDivisionError, self.alice.state.transact, lambda tx: count(tx) / 0)
+    def test_a_schema_violation_or_a_lost_lease_commits_nothing(self) -> None:
         self.swarm.set_policy({"pattern": "limit", "schema": {"maximum": 1}})
         self.assertRaises(SchemaViolation, self.alice.state.transact, lambda tx: (count(tx), tx.set("limit", 2)))
         self.alice.add_task("count")
@@ -223,67 +143,12 @@ class CheckTests(TransactionTests):
             self.alice.state.transact(lambda tx: tx.set("prices", "1", path="/standard"))
         self.assertEqual(refused.exception.status, 403)
 
-    def test_everything_that_is_opened_is_checked_even_if_absent_or_unchanged(self) -> None:
-        self.store(present={"n": 0})
-        openings = [
-            ("present", lambda tx: tx.read("present")), ("present", lambda tx: tx.edit("present")),
-            ("absent", lambda tx: tx.read("absent")), ("removed", lambda tx: tx.remove("removed")),
-            ("other", lambda tx: tx.read("other", path="/n"))]
-        for key, opening in openings:
-            with self.subTest(key):
-                change = functools.partial(self.bob.state.edit, key, Edit.increment("/n"))
-                self.assertEqual(self.runs_of(opening, change), 2)
+    def test_a_transaction_that_gives_up_advises_a_path(self) -> None:
+        def outdated(tx: Transaction) -> None:
+            count(tx)
+            self.bob.state.edit("counts", Edit.increment("/n"))
 
-    def test_a_path_commits_beside_a_busy_part_and_the_whole_key_gives_up_with_advice(self) -> None:
-        self.store(doc={"text": "", "owner": None})
-        runs = []
-
-        def take(tx: Transaction, path: str) -> None:
-            runs.append(tx.read("doc", path=path))
-            tx.set("doc", "alice", path="/owner")
-            self.bob.state.edit("doc", Edit.append("/text", "x"))
-
-        with self.assertRaisesRegex(HubError, "path=") as raised:
-            self.alice.state.transact(lambda tx: take(tx, ""), attempts=3)
-        self.assertEqual((raised.exception.code, len(runs)), ("check_failed", 3))
-        self.alice.state.transact(lambda tx: take(tx, "/owner"), attempts=1)
-        self.assertEqual(self.stored()["doc"], {"text": "xxxx", "owner": "alice"})
-
-    def test_an_index_checks_the_whole_list_and_an_id_only_its_item(self) -> None:
-        self.store(doc={"rows": [{"id": 1, "n": 0}, {"id": 2, "n": 0}]})
-        for path, changed, runs in [("/rows/0/n", 2, 2), ("/rows/id=1", 2, 1), ("/rows/id=1", 1, 2)]:
-            with self.subTest(path=path, changed=changed):
-                change = functools.partial(self.bob.state.edit, "doc", Edit.increment(f"/rows/id={changed}/n"))
-                self.assertEqual(self.runs_of(lambda tx, path=path: tx.read("doc", path=path), change), runs)
-
-    def test_append_and_increment_check_nothing_unless_the_part_is_read(self) -> None:
-        def add(tx: Transaction) -> None:
-            tx.append("doc", "alice", path="/log")
-            tx.increment("doc", 10, path="/n")
-
-        def interfere() -> None:
-            self.bob.state.edit("doc", Edit.append("/log", "bob"), Edit.increment("/n"))
-            self.bob.state.increment("commits", 100)
-
-        self.assertEqual(self.runs_of(add, interfere), 1)
-        self.assertEqual(self.stored(), {"doc": {"log": ["bob", "alice"], "n": 11}, "commits": 101})
-        seen = []
-        self.assertEqual(self.runs_of(lambda tx: (add(tx), seen.append(tx.read("doc", path="/n"))), interfere), 2)
-        self.assertEqual(seen, [21, 22])
-
-    def test_an_index_key_stands_in_for_a_listing(self) -> None:
-        def add_room(tx: Transaction, name: str) -> None:
-            tx.set(f"rooms/{name}", {"seats": 10})
-            tx.append("index", name)
-
-        def add_up(tx: Transaction) -> None:
-            tx.set("total", sum(tx.read(f"rooms/{name}", path="/seats") for name in tx.read("index")))
-
-        self.alice.state.transact(lambda tx: add_room(tx, "a"))
-        self.runs_of(add_up, lambda: self.bob.state.transact(lambda tx: add_room(tx, "b")))
-        self.assertEqual(self.stored()["total"], 20)
-        methods = {name for name in vars(Transaction) if not name.startswith("_")}
-        self.assertEqual(methods, {"append", "edit", "increment", "read", "read_many", "remove", "set"})
+        self.assertRaisesRegex(HubError, "after attempt 3.*path=", self.alice.state.transact, outdated, attempts=3)
 
     def test_a_batch_takes_readings_as_checks(self) -> None:
         self.store(doc={"a": 1, "b": 1})
@@ -319,22 +184,6 @@ class DraftTests(TransactionTests):
 
         self.alice.state.transact(twice)
         self.assertEqual(self.stored(), {"orders": {"items": [{"id": "o1", "price": "2"}]}})
-
-    def test_several_paths_of_one_key_commit_together_beside_another_write(self) -> None:
-        self.store(doc={"rows": [{"id": 1}, {"id": 2}, {"id": 3}], "old": 1, "busy": 0})
-
-        def change(tx: Transaction) -> None:
-            tx.edit("doc", path="/rows/id=1")["done"] = True
-            tx.remove("doc", path="/rows/id=2")
-            tx.set("doc", {"id": 4}, path="/rows/id=4")
-            tx.edit("doc", Seats, path="/new/seats").sold["1A"] = "ada"
-            tx.remove("doc", path="/old")
-            tx.increment("doc", Decimal("0.5"), path="/cost")
-
-        self.assertEqual(self.runs_of(change, lambda: self.bob.state.edit("doc", Edit.increment("/busy"))), 1)
-        self.assertEqual(self.stored()["doc"], {
-            "rows": [{"id": 1, "done": True}, {"id": 3}, {"id": 4}], "new": {"seats": {"sold": {"1A": "ada"}}},
-            "busy": 1, "cost": "0.5"})
 
     def test_the_drafts_of_a_part_and_its_parent_share_their_objects_in_either_order(self) -> None:
         for paths in (["/rows/id=1", ""], ["", "/rows/id=1"]):

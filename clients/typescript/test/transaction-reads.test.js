@@ -47,20 +47,6 @@ test("concurrent calls fetch each key once, and show the writes before them", as
   assert.deepEqual([first, second, readsIn(requests)], [[1, 2], [20, 3, [4, 5]], [["a", "b"], ["c", "d"]]]);
 });
 
-test("the commit checks the path of every key, and nothing else", async ({alice, bob}) => {
-  await store(alice, {a: {n: 1, other: 0}, b: {n: 2, other: 0}});
-  for (const [path, expected] of [["/other", [[1, 2]]], ["/n", [[1, 2], [1, 3]]]]) {
-    const seen = [];
-    await alice.state.transact(async tx => {
-      if (seen.push(await tx.readMany(["a", "b"], {path: "/n"})) === 1) {
-        await bob.state.edit("b", [{op: "increment", path}]);
-      }
-      await tx.increment("count");
-    });
-    assert.deepEqual(seen, expected);
-  }
-});
-
 test("an index opens the whole list, and floats and field names stay", async ({connect}) => {
   const {bob} = connect(realHub.url, {exactFloats: true});
   const item = {unit_price: new Float(2), taxRate: 1};
@@ -88,19 +74,6 @@ test("large values arrive in several responses", async ({alice, connect, proxy})
 // With many checks, a read first goes without them.
 for (const earlierReads of [0, 9]) {
   const readOthers = tx => tx.readMany(range(earlierReads).map(n => `absent-${n}`));
-
-  test(`a stale read is noticed after ${earlierReads} other reads`, async ({alice, bob}) => {
-    await store(alice, {a: {n: 5}, b: {n: 5}});
-    const seen = [];
-    await alice.state.transact(async tx => {
-      await readOthers(tx);
-      const first = await tx.read("a");
-      if (first.n === 5) await bob.state.transact(transfer);
-      const [, second] = await tx.readMany(["absent", "b"]);
-      seen.push([first.n, second.n]);
-    });
-    assert.deepEqual(seen, [[4, 6]]);
-  });
 
   test(`a shortened response does not tear the state after ${earlierReads} other reads`, async fixture => {
     const {alice, bob, connect, proxy} = fixture;

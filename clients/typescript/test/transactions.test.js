@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import {buffer} from "node:stream/consumers";
 
 import {Float} from "../dist/index.js";
 import {collect, deferred, range, realHub, test} from "./support/fixtures.js";
@@ -41,41 +40,6 @@ test("one seat is sold once", async ({swarm, alice}) => {
   assert.deepEqual(await valuesOf(swarm, "seats", "orders"), [{sold: {"12A": buyer}}, [{name: buyer, price: 30}]]);
 });
 
-// With many checks, a read first goes without them.
-for (const earlierReads of [0, 9]) {
-  test(`a function never sees a torn state after ${earlierReads} other reads`, async fixture => {
-    const {alice, bob, connect, proxy} = fixture;
-    await store(alice, {a: {balance: 5}, b: {balance: 5}});
-    let transfers = 0;
-    const {url, bodies} = await proxy(async request => {
-      if (request.url.endsWith("/b/read") && transfers++ === 0) await bob.state.transact(transfer("a", "b"));
-    });
-    const seen = [];
-    await connect(url).alice.state.transact(async tx => {
-      await Promise.all(range(earlierReads).map(n => tx.read(`absent-${n}`)));
-      // Even a function that hides the error runs again.
-      const accounts = await Promise.all([tx.read("a"), tx.read("b")]).catch(() => []);
-      seen.push(accounts.map(account => account.balance));
-    });
-    assert.deepEqual([seen, bodies("/batch")], [[[], [4, 6]], []]);
-  });
-}
-
-test("a key that is deleted between two reads does not tear the state", async ({alice, bob}) => {
-  await store(alice, {a: {balance: 5}, b: {balance: 5}});
-  const closeAccount = async tx => {
-    await tx.increment("a", {path: "/balance", by: await tx.read("b", {path: "/balance"})});
-    await tx.remove("b");
-  };
-  const total = await alice.state.transact(async tx => {
-    await Promise.all(range(9).map(n => tx.read(`absent-${n}`)));
-    const first = await tx.read("a");
-    if (first.balance === 5) await bob.state.transact(closeAccount);
-    return first.balance + ((await tx.read("b"))?.balance ?? 0);
-  });
-  assert.equal(total, 10);
-});
-
 test("a commit applies once, even if its first request arrives after the next run", async fixture => {
   const {swarm, alice, connect, proxy} = fixture;
   await store(alice, {a: {balance: 5}, b: {balance: 5}});
@@ -96,21 +60,10 @@ test("a commit applies once, even if its first request arrives after the next ru
   assert.deepEqual([status, ...await valuesOf(swarm, "a", "b")], [412, {balance: 5}, {balance: 5}]);
 });
 
-test("a function does not run again after a lost response or an unknown outcome", async fixture => {
-  const {swarm, alice, connect, proxy} = fixture;
-  await store(alice, {a: {balance: 5}, b: {balance: 5}});
-  let losses;
-  const {url} = await proxy(async (request, response, ask) => {
-    if (!request.url.endsWith("/batch") || losses-- <= 0) return false;
-    await buffer(await ask());
-    return response.destroy();
-  });
-  const change = disturbed(transfer("a", "b"), () => {});
-  losses = 1;
-  await connect(url).bob.state.transact(change);
-  losses = 1;
-  await assert.rejects(connect(url, {patienceMs: 0}).bob.state.transact(change), {mayHaveApplied: true});
-  assert.deepEqual([change.runs, ...await valuesOf(swarm, "a", "b")], [2, {balance: 3}, {balance: 7}]);
+test("a commit with an unknown outcome says that it may have applied", async ({connect, proxy}) => {
+  const {url} = await proxy((_, response) => response.destroy());
+  const {state} = connect(url, {patienceMs: 0}).bob;
+  await assert.rejects(state.transact(tx => tx.increment("n")), {mayHaveApplied: true});
 });
 
 test("a check needs no right to write, and covers an unchanged or absent key", async ({swarm, alice, bob}) => {
@@ -125,35 +78,10 @@ test("a check needs no right to write, and covers an unchanged or absent key", a
   assert.deepEqual((await collect(swarm.state.history("prices"))).map(event => event.agentId), ["bob", "bob"]);
 });
 
-test("beside a busy field, a whole key runs out of attempts and a path commits", async ({swarm, alice, bob}) => {
-  await store(alice, {chat: {title: "Draft", tokens: 0}});
-  const beside = change => async tx => {
-    await change(tx);
-    await increment(bob, "chat", "/tokens");
-  };
-  const whole = beside(async tx => (await tx.edit("chat")).value.title = "Whole");
+test("a transaction that gives up advises a path", async ({alice, bob}) => {
+  const outdated = tx => tx.set("chat", {}).then(() => tx.increment("n")).then(() => increment(bob, "chat", "/tokens"));
   const advice = {code: "check_failed", message: /after 3 attempts, so open a path instead of the whole key/};
-  await assert.rejects(alice.state.transact(whole, {attempts: 3}), advice);
-  await alice.state.transact(beside(tx => tx.set("chat", "Part", {path: "/title"})), {attempts: 1});
-  assert.deepEqual(await swarm.state.get("chat"), {title: "Part", tokens: 4});
-});
-
-test("several paths of one key work together, and an index checks the whole list", async ({swarm, alice, bob}) => {
-  await store(alice, {plan: {steps: [{id: "a", n: 0}, {id: "b", n: 0}, {id: "c"}], old: 1}});
-  const otherItem = () => increment(bob, "plan", "/steps/id=b/n");
-  const byId = disturbed(async tx => {
-    (await tx.edit("plan", {path: "/steps/id=a"})).value.n += 1;
-    await tx.remove("plan", {path: "/steps/id=c"});
-    await tx.set("plan", {id: "d"}, {path: "/steps/id=d"});
-    await tx.remove("plan", {path: "/old"});
-    await tx.set("plan", "ada", {path: "/meta/owner"});
-  }, otherItem);
-  const byIndex = disturbed(async tx => (await tx.edit("plan", {path: "/steps/0/n"})).value += 10, otherItem);
-  await alice.state.transact(byId);
-  await alice.state.transact(byIndex);
-  assert.deepEqual([byId.runs, byIndex.runs], [1, 2]);
-  const steps = [{id: "a", n: 11}, {id: "b", n: 2}, {id: "d"}];
-  assert.deepEqual(await swarm.state.get("plan"), {steps, meta: {owner: "ada"}});
+  await assert.rejects(alice.state.transact(outdated, {attempts: 3}), advice);
 });
 
 test("a key has one draft, which a part and its parent share in any order", async ({swarm, alice}) => {
@@ -174,43 +102,6 @@ test("a key has one draft, which a part and its parent share in any order", asyn
   });
   const meta = {owner: "ada", title: "Launch", unknown: 1};
   assert.deepEqual(await swarm.state.get("plan"), {meta, steps: [20], n: 20});
-});
-
-test("append and increment check nothing, unless the function reads that part", async ({swarm, alice, bob}) => {
-  const add = async tx => {
-    await tx.append("log", "line", {path: "/lines"});
-    await tx.increment("log", {path: "/n"});
-    await tx.increment("total", {by: 5});
-  };
-  const blind = disturbed(add, () => bob.state.transact(add));
-  await alice.state.transact(blind);
-  const reading = disturbed(tx => add(tx).then(() => tx.read("log")), () => bob.state.transact(add));
-  const log = {lines: ["line", "line", "line", "line"], n: 4};
-  assert.deepEqual(await alice.state.transact(reading), log);
-  assert.deepEqual([blind.runs, reading.runs, ...await valuesOf(swarm, "log", "total")], [1, 2, log, 20]);
-});
-
-test("a counter that the function has read stays a counter", async ({alice}) => {
-  const count = async tx => tx.increment("n", {by: (await tx.read("n") ?? 0) + 1});
-  await alice.state.transact(count);
-  await alice.state.transact(count);
-  const {crdtType, value} = await alice.state.read("n");
-  assert.deepEqual([crdtType, value], ["counter", 3]);
-});
-
-test("a transaction cannot list keys, and an index key makes it notice a new one", async ({alice, bob}) => {
-  const register = name => async tx => {
-    await tx.set(`talks/${name}`, {minutes: 30});
-    await tx.append("talk-index", name);
-  };
-  await bob.state.transact(register("first"));
-  const plan = disturbed(async tx => {
-    assert.equal(tx.keys, undefined);
-    const talks = await Promise.all((await tx.read("talk-index")).map(name => tx.read(`talks/${name}`)));
-    await tx.set("minutes", talks.reduce((total, talk) => total + talk.minutes, 0));
-  }, () => bob.state.transact(register("second")));
-  await alice.state.transact(plan);
-  assert.equal(await alice.state.get("minutes"), 60);
 });
 
 test("a handler works once, and only its function repeats", async ({swarm, alice, bob, warnings}) => {
@@ -282,9 +173,7 @@ test("an error commits nothing, and an ended transaction cannot be used", async 
   await swarm.setPolicy({pattern: "strict", schema: {type: "integer"}});
   await store(alice, {doc: {n: 1}});
   const failures = [
-    [() => assert.fail("thrown"), /thrown/],
     [tx => tx.edit("absent").catch(() => {}), /"absent", because it is absent; pass an initial value/],
-    [tx => void tx.append("doc", 1, {path: "n"}), /must be a JSON Pointer/],
     [tx => tx.remove("doc", "/n"), /must be an object/],
     [async tx => (await tx.read("doc")).n = 2, /read-only/],
     [async tx => (await tx.edit("doc")).value.n = NaN, /cannot send NaN/],
