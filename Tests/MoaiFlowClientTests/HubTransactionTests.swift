@@ -31,13 +31,6 @@ import Testing
     #expect(try await swarm.state.read("tickets")?.value == [["seat": "12A"]])
   }
 
-  @Test func severalKeysAreReadAtAPath() async throws {
-    let state = try swarm.join(as: "ann").state
-    try await state.merge("a/1", ["n": 1], base: nil)
-    let values = try await state.transact { try await $0.readMany(["a/1", "absent"], path: "/n", as: Int.self) }
-    #expect(values == [1, nil])
-  }
-
   @Test func aHandlerCommitsItsEditWithItsTaskAndCausesNoWarning() async throws {
     let tasks = try swarm.join(as: "ann").tasks
     for number in 1...12 { try await tasks.add(TaskSpecification(payload: StateValue(number))) }

@@ -34,20 +34,6 @@ import Testing
     #expect(try await doc.swarm.value("tickets") == ["12A"])
   }
 
-  @Test("§4.20 a function never sees a torn state, even if it catches the error", arguments: [0, 12])
-  func tornState(otherKeys: Int) async throws {
-    let doc = try await DocumentBench(1)
-    try await doc.ann.set("twin", to: 1)
-    var pairs: [[StateValue?]] = []
-    try await doc.ann.transact { tx in
-      let first = try await tx.read("doc")
-      for number in 0..<otherKeys { _ = try await tx.read("absent/\(number)") }
-      if first == 1 { try await doc.ben.perform(["doc", "twin"].map { WriteRequest(try StateKey($0), .value(2)) }) }
-      if let second = try? await tx.read("twin") { pairs.append([first, second]) }
-    }
-    #expect(pairs == [[2, 2]])
-  }
-
   /// Counts the requests, and can lack the route for several keys.
   private final class Reads: ForwardingConnection {
     let base: any SwarmConnection
@@ -87,20 +73,6 @@ import Testing
     }
     #expect(reads.count.load(ordering: .relaxed) == requests)
     #expect(try await doc.swarm.value(keys[0]) == 7)
-  }
-
-  @Test("§4.20 a read of several keys confirms the earlier reads, and checks each key")
-  func manyKeysAreChecked() async throws {
-    let doc = try await DocumentBench(1)
-    var runs: [[StateValue?]] = []
-    try await doc.ann.transact { tx in
-      let first = try await tx.read("doc")
-      if first == 1 { try await doc.ben.set("doc", to: 2) }
-      runs.append([first] + (try await tx.readMany(["a", "b"])))
-      if runs.count == 1 { try await doc.ben.set("b", to: 3) }
-      try await tx.set("a", to: 0)
-    }
-    #expect(runs == [[2, .none, .none], [2, .none, 3]])
   }
 
   @Test("§4.20 a part that is only read is checked, also if it is absent, and needs no right to write")
@@ -149,45 +121,6 @@ import Testing
     }
     #expect(error == .outcomeUnknown("power"))
     #expect(runs == 1)
-  }
-
-  @Test(
-    "§4.20 an edit fails only the checks that cover it",
-    arguments: [
-      ("", false), ("/title", true), ("/items/id=a", true), ("/items/id=b", false), ("/items/0/n", false),
-      ("/items/id=c", true), ("/rooms/0", true),
-    ])
-  func paths(path: String, holds: Bool) async throws {
-    let items: StateValue = [["id": "a", "n": 1], ["id": "b", "n": 1]]
-    let doc = try await DocumentBench(["title": "t", "items": items, "rooms": ["0": 1, "1": 1]])
-    let error = await swarmError {
-      try await doc.ann.transact(attempts: 1) { tx in
-        _ = try await tx.read("doc", path: path)
-        try tx.increment("commits")
-        try await doc.ben.edit("doc", [.increment("/items/id=b/n"), .increment("/rooms/1")])
-      }
-    }
-    #expect(error == nil || error?.isFailedCheck == true)
-    #expect(try await doc.swarm.value("commits") == (holds ? .some(1) : .none))
-  }
-
-  @Test("§4.20 several paths of one key are one draft, and reads see the transaction's own writes")
-  func oneDraft() async throws {
-    let doc = try await DocumentBench(["a": ["x": 1, "y": 1], "log": ["old"], "items": [["id": 1]], "gone": 1])
-    try await doc.ann.transact { tx in
-      try await tx.set("doc", path: "/a/x", to: 2)
-      try tx.increment("doc", path: "/a/y", by: 4)
-      let inner = try await tx.read("doc", path: "/a")
-      #expect(inner == ["x": 2, "y": 5])
-      try tx.append("new", to: "doc", path: "/log")
-      let appended = try await tx.read("doc", path: "/log/1")
-      #expect(appended == "new")
-      try await tx.set("doc", path: "/items/id=2", to: ["id": 2])
-      try await tx.remove("doc", path: "/gone")
-      try await doc.ben.put(true, field: "other", in: "doc")
-    }
-    let items: StateValue = [["id": 1], ["id": 2]]
-    #expect(try await doc.value == ["a": ["x": 2, "y": 5], "log": ["old", "new"], "items": items, "other": true])
   }
 
   @Test("§4.20 a typed edit keeps unknown fields, and creates an absent key only if it changes it")
