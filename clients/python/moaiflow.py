@@ -1868,6 +1868,8 @@ class HubError(_PrintableError):
         self._was_retried = False
         # Whether the write may have been applied despite this error. It must then not be repeated under a new id.
         self._may_have_applied = _reports_applied_write(problem)
+        # Whether the hub refused a token from a function, which may later return a valid one.
+        self._awaits_token = False
         location = f"{self.field}: " if self.field and self.field not in self.detail else ""
         super().__init__(f"{status} {self.code}: {location}{self.detail}" + (f" ({request})" if request else ""))
 
@@ -2042,7 +2044,9 @@ def _reports_applied_write(problem: dict[str, JSON]) -> bool:
 
 def _is_transient(error: HubError | Unreachable) -> bool:
     """Whether the same request may succeed later. Only the hub itself can reject a request for good."""
-    return isinstance(error, (NotTheHub, Unreachable)) or error.status in (408, 429) or error.status >= 500
+    if isinstance(error, (NotTheHub, Unreachable)):
+        return True
+    return error.status in (408, 429) or error.status >= 500 or error._awaits_token
 
 
 def _failure_reason(error: BaseException) -> str:
@@ -5080,6 +5084,13 @@ class _TokenUnavailable(ConnectionError):
     """The token function has raised, or has not returned in time."""
 
 
+def _token_problem(error: Exception | None) -> str | None:
+    """Says why a request has failed, if that is because the token function has not supplied a valid token."""
+    if isinstance(error, HubError):
+        return error.detail if error._awaits_token else None
+    return str(error.__cause__) if error and isinstance(error.__cause__, _TokenUnavailable) else None
+
+
 @dataclass(eq=False)
 class _Credential:
     """One result of the function. Its identity tells it from an equal later result."""
@@ -5124,6 +5135,11 @@ class _TokenSource:
             if self.current is refused:
                 self.current = None
         return True
+
+    def note_rejection(self, error: Exception) -> None:
+        """Marks a 401 as temporary if another token can follow."""
+        if isinstance(error, HubError):
+            error._awaits_token = error.status == 401 and self.function is not None
 
     def has_expired_in_wait(self, error: HubError) -> bool:
         """Whether the hub had accepted the new token of a long poll, so that its 401 is not a second refusal."""
@@ -5306,7 +5322,9 @@ class _AttemptFailed(Exception):
             parts.append("check that 'moai-flow serve' is running at that address")
             if _might_expect_proxy(endpoint.host):
                 parts.append("the client ignores HTTP_PROXY and HTTPS_PROXY")
-        return Unreachable(f"{method} {endpoint.url}{path}: {'; '.join(parts)}")
+        unreachable = Unreachable(f"{method} {endpoint.url}{path}: {'; '.join(parts)}")
+        unreachable.__cause__ = error
+        return unreachable
 
 
 def _conflict_pauses() -> Iterator[float]:
@@ -6465,7 +6483,7 @@ class CopyStatus:
     pending_edits: int
     # The edits that are not on disk yet. It is 0 without a store.
     unsaved_edits: int
-    # Why the copy has stopped, cannot save, or waits for room in the swarm.
+    # Why the copy has stopped, cannot save, or waits for a valid token or for room in the swarm.
     error: Exception | None
 
 
@@ -8928,6 +8946,8 @@ class _LiveCopy:
         self.error: Exception | None = None
         # Why the latest attempt to connect has failed, until the copy is first opened.
         self.connection_error: Exception | None = None
+        # Why the token function has not supplied a valid token for the latest attempt.
+        self.token_error: Exception | None = None
         # Why the hub had no room for the last edits.
         self.shortage: HubError | None = None
         self.has_ended = False
@@ -8952,11 +8972,11 @@ class _LiveCopy:
 
     def status(self) -> CopyStatus:
         edits = self.state.edits
-        shortage = self.shortage if edits.pending else None
+        obstacle = self.token_error or (self.shortage if edits.pending else None)
         if self.store is None:
-            return CopyStatus(self.is_connected, len(edits.pending), 0, self.error or shortage)
+            return CopyStatus(self.is_connected, len(edits.pending), 0, self.error or obstacle)
         unsaved = edits.newest - self.store.recorder.saved_edit
-        return CopyStatus(self.is_connected, len(edits.pending), unsaved, self.error or self.store.error or shortage)
+        return CopyStatus(self.is_connected, len(edits.pending), unsaved, self.error or self.store.error or obstacle)
 
     def note_creation(self, cursor: str | None) -> None:
         """`cursor` is that of the write, or None if the key was not created."""
@@ -8999,6 +9019,7 @@ class _LiveCopy:
         if error is not None and (self.store is not None or not self.is_new):
             _log.warning("the copy of %s has stopped: %s", self.key, error)
         self.error = error
+        self.token_error = None
         self.has_ended = True
         self.disconnect()
 
@@ -9192,6 +9213,7 @@ class _CopyRoster:
         self.stream: str | None = None
         # Why the latest attempt to get a stream has failed.
         self._outage: Exception | None = None
+        self._token_error: Exception | None = None
         # Dicts without values are ordered sets.
         self._to_open: dict[_LiveCopy, None] = {}
         self._to_close: dict[_LiveCopy, None] = {}
@@ -9232,6 +9254,7 @@ class _CopyRoster:
             self.release([copy])
             return
         self.copies[copy.id] = copy
+        copy.token_error = self._token_error
         if self.stream is not None:
             self._to_open[copy] = None
         elif copy.store is not None:
@@ -9292,6 +9315,7 @@ class _CopyRoster:
     def connect(self, stream: str) -> None:
         self.stream = stream
         self._outage = None
+        self.note_attempt(None)
         self._to_open = dict.fromkeys(self.copies.values())
 
     def disconnect(self, *, is_restart: bool = False) -> None:
@@ -9390,6 +9414,7 @@ class _CopyRoster:
 
     def receive_response(self, request: _CopyRequest, response: dict[str, JSON], open_deadline: float) -> bool:
         """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
+        self.note_attempt(None)
         if request.edits is not None:
             copy = request.copies[0]
             copy.state.receive_response(request.edits, response)
@@ -9419,6 +9444,7 @@ class _CopyRoster:
 
     def receive_error(self, request: _CopyRequest, error: HubError | Unreachable, now: float) -> bool:
         """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
+        self.note_attempt(error)
         if request.edits is not None:
             return self._receive_edits_error(request.copies[0], request.edits, error, now)
         # The initial value of a stored copy waits for room, like its edits.
@@ -9461,6 +9487,24 @@ class _CopyRoster:
             # Otherwise the store's edits would never get an outcome.
             _log.warning("the hub rejected the initial value of %s: %s", copy.key, error)
         copy.note_creation(None)
+
+    def note_attempt(self, error: Exception | None) -> None:
+        """Shows in the status of each copy whether the latest attempt has failed for lack of a valid token."""
+        problem = _token_problem(error)
+        # A repeated failure does not change the status.
+        if problem != _token_problem(self._token_error):
+            self._token_error = None if problem is None else error
+            for copy in self.copies.values():
+                copy.token_error = self._token_error
+                copy.notify()
+        if problem is not None and isinstance(error, HubError):
+            # Opening a copy is a direct call, which raises the second 401.
+            self.fail_openings(error)
+
+    def fail_openings(self, error: Exception) -> None:
+        """Ends the copies that have never been opened, and have no store to work with."""
+        for copy in [copy for copy in self.copies.values() if copy.is_new and copy.store is None]:
+            self.remove(copy, error)
 
     def report_outage(self, error: Exception) -> None:
         """Tells the copies that have never been opened, because their callers wait only for a limited time."""
@@ -9598,6 +9642,8 @@ class _Client:
         A POST is retried if it has an idempotency `key`, is read-only or is idempotent. Any other POST is retried only
         if it certainly had no effect, so it uses a new connection instead of an idle one that the hub may be about to
         close.
+
+        A refused token is renewed once. Only a call that passes an infinite `patience` waits for a valid one.
         """
         route = path
         path += _query_string(query)
@@ -9613,6 +9659,7 @@ class _Client:
         is_write = method != "GET" and not is_read_only
         waits = (waits or self._runtime.waits) if wait_ms or is_interruptible else None
         timeout = (timeout or self.timeout) + wait_ms / 1000
+        outlasts_refusals = patience == math.inf
         patience = self.patience if patience is None else patience
         backoff = _Backoff(patience)
         may_be_applied = is_ambiguous = False
@@ -9644,6 +9691,8 @@ class _Client:
                     elif query and "wait_ms" in query:
                         path = route + _query_string(query | {"wait_ms": wait_ms})
                     continue
+                if outlasts_refusals and error._awaits_token and self._back_off(backoff, waits):
+                    continue
                 error._was_retried = may_be_applied
                 if is_ambiguous:
                     error._note_lost_response()
@@ -9666,6 +9715,11 @@ class _Client:
 
     def _long_poll(self, wait_ms: float) -> _LongPoll:
         return _LongPoll(wait_ms, self._runtime.waits)
+
+    def _back_off(self, backoff: _Backoff, waits: _Waits | None, *, is_endless: bool = False) -> bool:
+        """Sleeps before another attempt at the same hub. Returns False if there is no time left."""
+        delay = backoff.next_delay(is_endless=is_endless)
+        return delay is not None and self._runtime.sleep(delay, waits)
 
     def _fail_over(
         self, failed: _Endpoint, failure: _AttemptFailed, backoff: _Backoff, waits: _Waits | None, *,
@@ -9721,7 +9775,11 @@ class _Client:
                     break
         except _TRANSPORT_ERRORS as error:
             raise _AttemptFailed(error) from error
-        return response.result(method, endpoint.url, path, has)
+        try:
+            return response.result(method, endpoint.url, path, has)
+        except HubError as error:
+            self._tokens.note_rejection(error)
+            raise
 
     def _exchange(
         self, method: str, path: str, data: bytes | None, headers: dict[str, str], endpoint: _Endpoint, timeout: float,
@@ -9762,7 +9820,9 @@ class _Client:
             response = _Response.decode(head, body, expects_json=head.status >= 300)
         except _TRANSPORT_ERRORS as error:
             raise _AttemptFailed(error) from error
-        raise response.error(method, endpoint.url, path)
+        failure = response.error(method, endpoint.url, path)
+        self._tokens.note_rejection(failure)
+        raise failure
 
     def _connect_timeout(self, timeout: float) -> float:
         return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)
@@ -9796,8 +9856,9 @@ class _StreamingClient(_Client):
     ) -> Generator[_Event, None, None]:
         """Yields the events of a stream, and reconnects after failures. If `resumes`, it continues after the last id.
 
-        A stream that never opens fails after `patience`. Once it has been open, it waits for its hub without a limit.
-        If another server responds, or a hub that lags behind, it waits for `patience`.
+        A stream that never opens fails after `patience`. Once it has been open, it waits without a limit for its hub,
+        and for a valid token from a function. If another server responds, or a hub that lags behind, it waits for
+        `patience`.
 
         Missed changes that span several events are fetched as pages instead. Each page has a position to resume from,
         whereas a stream that broke between two such events would repeat the first.
@@ -9871,16 +9932,12 @@ class _StreamingClient(_Client):
                         backoff, was_permanent = _Backoff(self.patience), True
                     if self._back_off(backoff, waits):
                         continue
-                # A server error may be temporary, but a rejection is final.
-                if not was_open or error.status < 500:
+                if not (was_open and _is_transient(error)):
                     raise
-                _log.warning("%s; retrying", error)
+                if not is_down:
+                    is_down = True
+                    _log.warning("%s; retrying", error)
                 self._back_off(backoff, waits, is_endless=True)
-
-    def _back_off(self, backoff: _Backoff, waits: _Waits, *, is_endless: bool = False) -> bool:
-        """Sleeps before reconnecting to the same hub. Returns False if there is no time left."""
-        delay = backoff.next_delay(is_endless=is_endless)
-        return delay is not None and self._runtime.sleep(delay, waits)
 
     def _download_backup(self, file: IO[bytes]) -> int:
         """Writes a complete backup to `file`, and returns its size."""
@@ -10149,9 +10206,9 @@ class _CopyLink:
             _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, summary)
         with self._lock:
             self._roster.disconnect()
+            self._roster.note_attempt(error)
             if is_permanent:
-                for copy in [copy for copy in self._roster.copies.values() if copy.is_new and copy.store is None]:
-                    self._roster.remove(copy, error)
+                self._roster.fail_openings(error)
                 self._roster.report_outage(error)
                 self.stop_if_unused()
             elif self._failures >= len(self._client._endpoints) + (self._client._folder is not None):
@@ -10290,9 +10347,10 @@ def _close_copies(copies: Sequence[_CopyLifecycle]) -> None:
             try:
                 copy._synchronize(0 if is_down else patience, may_stay_offline=copy._store is not None)
             except Exception as error:  # noqa: BLE001, because it is raised below
-                is_slow = is_slow or isinstance(error, Unreachable)
+                is_outage = isinstance(error, (HubError, Unreachable)) and _is_transient(error)
+                is_slow = is_slow or is_outage
                 if copy._edits.pending and not copy._has_stopped:
-                    is_down = is_down or isinstance(error, Unreachable)
+                    is_down = is_down or is_outage
                     if copy._store is None:
                         errors.append(error)
             if rejection := copy._take_rejection():
@@ -12589,8 +12647,10 @@ class _CopyLifecycle:
         finally:
             self._live.watchers.discard(watch)
 
-    def _stall_error(self, seconds: float) -> Unreachable | StoreError:
-        return self._save_error or Unreachable(
+    def _stall_error(self, seconds: float) -> Exception:
+        if error := self._save_error or self._live.token_error:
+            return error.with_traceback(None)
+        return Unreachable(
             f"could not synchronize {self.key} within {seconds:g} s, and {len(self._edits.pending)} edits are "
             f"undelivered; check that the hub at {self._client._endpoint.url} is running")
 
@@ -12845,6 +12905,8 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
         Raises:
             EditRejected: The hub has rejected an edit since your previous flush.
             Unreachable: There was no progress for the client's `patience`. The copy keeps its edits and retries.
+            HubError: With the status 401, the token function has returned no valid token for that long. The copy keeps
+                its edits and retries.
             StoreError: The copy cannot save its edits, and so does not send them.
         """
         self._check_open()
@@ -14980,7 +15042,7 @@ class Work:
         except HubError as error:
             if _is_transient(error):
                 raise
-            # Any other rejection, such as for a deleted task or a revoked token, also ends the lease.
+            # Any other rejection, such as for a deleted task or a revoked fixed token, also ends the lease.
             lost = error if isinstance(error, LeaseLost) else LeaseLost(error.status, error.problem)
             if not self._is_ending:
                 self._lost = lost
@@ -15221,8 +15283,10 @@ class _BatchClaim:
 
 
 def _is_outage(error: BaseException | None) -> bool:
-    """Whether the hub is down or overloaded, as opposed to rejecting one request."""
-    return isinstance(error, Unreachable) or (isinstance(error, HubError) and error.status in (408, 429, 503))
+    """Whether the hub is down or overloaded or the client waits for a token, as opposed to one rejected request."""
+    if isinstance(error, HubError):
+        return error.status in (408, 429, 503) or error._awaits_token
+    return isinstance(error, Unreachable)
 
 
 class _RequestQueue:
@@ -15858,7 +15922,8 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
 
         Raises:
             Unreachable: The hub did not respond to the first claim.
-            HubError: The hub rejected a claim, for example because the token was revoked.
+            HubError: The hub rejected a claim, for example because the token was revoked. After its first claim, a
+                worker with a token function waits for a valid token instead.
         """
         worker = _Worker(
             self, handler, concurrency=concurrency, lease_ms=lease_ms, until_empty=until_empty, stop=stop,
@@ -16208,7 +16273,8 @@ class Hub(_StreamingClient):
     For a cluster, separate the URLs with commas. If one hub does not respond, the client fails over to the next.
 
     `token` is an access token, or a function that returns one. The client calls the function for its first request, and
-    again whenever the hub refuses the token. With asyncio, it can be a coroutine function.
+    again whenever the hub refuses the token. With asyncio, it can be a coroutine function. If the hub refuses the new
+    token too, a call raises that 401. Open copies, streams and workers retry until the function returns a valid token.
 
     `timeout` is the number of seconds that a hub may be silent, in addition to a call's `wait_ms`. `patience` is the
     number of seconds for which a failed request is retried.

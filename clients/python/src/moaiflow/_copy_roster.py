@@ -11,6 +11,7 @@ from ._copy_state import _EditRequest, _MustReconnect
 from ._errors import HubError, StoreError, Unreachable, _is_transient, _log
 from ._live_copy import _LiveCopy
 from ._models import JSON
+from ._token_source import _token_problem
 
 _MAX_COPIES_PER_REQUEST = 1000
 
@@ -24,6 +25,7 @@ class _CopyRoster:
         self.stream: str | None = None
         # Why the latest attempt to get a stream has failed.
         self._outage: Exception | None = None
+        self._token_error: Exception | None = None
         # Dicts without values are ordered sets.
         self._to_open: dict[_LiveCopy, None] = {}
         self._to_close: dict[_LiveCopy, None] = {}
@@ -64,6 +66,7 @@ class _CopyRoster:
             self.release([copy])
             return
         self.copies[copy.id] = copy
+        copy.token_error = self._token_error
         if self.stream is not None:
             self._to_open[copy] = None
         elif copy.store is not None:
@@ -124,6 +127,7 @@ class _CopyRoster:
     def connect(self, stream: str) -> None:
         self.stream = stream
         self._outage = None
+        self.note_attempt(None)
         self._to_open = dict.fromkeys(self.copies.values())
 
     def disconnect(self, *, is_restart: bool = False) -> None:
@@ -222,6 +226,7 @@ class _CopyRoster:
 
     def receive_response(self, request: _CopyRequest, response: dict[str, JSON], open_deadline: float) -> bool:
         """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
+        self.note_attempt(None)
         if request.edits is not None:
             copy = request.copies[0]
             copy.state.receive_response(request.edits, response)
@@ -251,6 +256,7 @@ class _CopyRoster:
 
     def receive_error(self, request: _CopyRequest, error: HubError | Unreachable, now: float) -> bool:
         """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
+        self.note_attempt(error)
         if request.edits is not None:
             return self._receive_edits_error(request.copies[0], request.edits, error, now)
         # The initial value of a stored copy waits for room, like its edits.
@@ -293,6 +299,24 @@ class _CopyRoster:
             # Otherwise the store's edits would never get an outcome.
             _log.warning("the hub rejected the initial value of %s: %s", copy.key, error)
         copy.note_creation(None)
+
+    def note_attempt(self, error: Exception | None) -> None:
+        """Shows in the status of each copy whether the latest attempt has failed for lack of a valid token."""
+        problem = _token_problem(error)
+        # A repeated failure does not change the status.
+        if problem != _token_problem(self._token_error):
+            self._token_error = None if problem is None else error
+            for copy in self.copies.values():
+                copy.token_error = self._token_error
+                copy.notify()
+        if problem is not None and isinstance(error, HubError):
+            # Opening a copy is a direct call, which raises the second 401.
+            self.fail_openings(error)
+
+    def fail_openings(self, error: Exception) -> None:
+        """Ends the copies that have never been opened, and have no store to work with."""
+        for copy in [copy for copy in self.copies.values() if copy.is_new and copy.store is None]:
+            self.remove(copy, error)
 
     def report_outage(self, error: Exception) -> None:
         """Tells the copies that have never been opened, because their callers wait only for a limited time."""

@@ -18,7 +18,7 @@ class CopyStatus:
     pending_edits: int
     # The edits that are not on disk yet. It is 0 without a store.
     unsaved_edits: int
-    # Why the copy has stopped, cannot save, or waits for room in the swarm.
+    # Why the copy has stopped, cannot save, or waits for a valid token or for room in the swarm.
     error: Exception | None
 
 

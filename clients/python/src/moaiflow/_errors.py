@@ -40,6 +40,8 @@ class HubError(_PrintableError):
         self._was_retried = False
         # Whether the write may have been applied despite this error. It must then not be repeated under a new id.
         self._may_have_applied = _reports_applied_write(problem)
+        # Whether the hub refused a token from a function, which may later return a valid one.
+        self._awaits_token = False
         location = f"{self.field}: " if self.field and self.field not in self.detail else ""
         super().__init__(f"{status} {self.code}: {location}{self.detail}" + (f" ({request})" if request else ""))
 
@@ -214,7 +216,9 @@ def _reports_applied_write(problem: dict[str, JSON]) -> bool:
 
 def _is_transient(error: HubError | Unreachable) -> bool:
     """Whether the same request may succeed later. Only the hub itself can reject a request for good."""
-    return isinstance(error, (NotTheHub, Unreachable)) or error.status in (408, 429) or error.status >= 500
+    if isinstance(error, (NotTheHub, Unreachable)):
+        return True
+    return error.status in (408, 429) or error.status >= 500 or error._awaits_token
 
 
 def _failure_reason(error: BaseException) -> str:

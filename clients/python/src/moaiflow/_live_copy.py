@@ -38,6 +38,8 @@ class _LiveCopy:
         self.error: Exception | None = None
         # Why the latest attempt to connect has failed, until the copy is first opened.
         self.connection_error: Exception | None = None
+        # Why the token function has not supplied a valid token for the latest attempt.
+        self.token_error: Exception | None = None
         # Why the hub had no room for the last edits.
         self.shortage: HubError | None = None
         self.has_ended = False
@@ -62,11 +64,11 @@ class _LiveCopy:
 
     def status(self) -> CopyStatus:
         edits = self.state.edits
-        shortage = self.shortage if edits.pending else None
+        obstacle = self.token_error or (self.shortage if edits.pending else None)
         if self.store is None:
-            return CopyStatus(self.is_connected, len(edits.pending), 0, self.error or shortage)
+            return CopyStatus(self.is_connected, len(edits.pending), 0, self.error or obstacle)
         unsaved = edits.newest - self.store.recorder.saved_edit
-        return CopyStatus(self.is_connected, len(edits.pending), unsaved, self.error or self.store.error or shortage)
+        return CopyStatus(self.is_connected, len(edits.pending), unsaved, self.error or self.store.error or obstacle)
 
     def note_creation(self, cursor: str | None) -> None:
         """`cursor` is that of the write, or None if the key was not created."""
@@ -109,6 +111,7 @@ class _LiveCopy:
         if error is not None and (self.store is not None or not self.is_new):
             _log.warning("the copy of %s has stopped: %s", self.key, error)
         self.error = error
+        self.token_error = None
         self.has_ended = True
         self.disconnect()
 

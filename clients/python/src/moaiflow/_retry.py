@@ -85,7 +85,9 @@ class _AttemptFailed(Exception):
             parts.append("check that 'moai-flow serve' is running at that address")
             if _might_expect_proxy(endpoint.host):
                 parts.append("the client ignores HTTP_PROXY and HTTPS_PROXY")
-        return Unreachable(f"{method} {endpoint.url}{path}: {'; '.join(parts)}")
+        unreachable = Unreachable(f"{method} {endpoint.url}{path}: {'; '.join(parts)}")
+        unreachable.__cause__ = error
+        return unreachable
 
 
 def _conflict_pauses() -> Iterator[float]:

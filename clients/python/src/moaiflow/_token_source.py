@@ -20,6 +20,13 @@ class _TokenUnavailable(ConnectionError):
     """The token function has raised, or has not returned in time."""
 
 
+def _token_problem(error: Exception | None) -> str | None:
+    """Says why a request has failed, if that is because the token function has not supplied a valid token."""
+    if isinstance(error, HubError):
+        return error.detail if error._awaits_token else None
+    return str(error.__cause__) if error and isinstance(error.__cause__, _TokenUnavailable) else None
+
+
 @dataclass(eq=False)
 class _Credential:
     """One result of the function. Its identity tells it from an equal later result."""
@@ -64,6 +71,11 @@ class _TokenSource:
             if self.current is refused:
                 self.current = None
         return True
+
+    def note_rejection(self, error: Exception) -> None:
+        """Marks a 401 as temporary if another token can follow."""
+        if isinstance(error, HubError):
+            error._awaits_token = error.status == 401 and self.function is not None
 
     def has_expired_in_wait(self, error: HubError) -> bool:
         """Whether the hub had accepted the new token of a long poll, so that its 401 is not a second refusal."""

@@ -276,6 +276,8 @@ class AsyncSynchronizedCopy(_AsyncCopyLifecycle, Generic[_Value]):
         Raises:
             EditRejected: The hub has rejected an edit since your previous flush.
             Unreachable: There was no progress for the client's `patience`. The copy keeps its edits and retries.
+            HubError: With the status 401, the token function has returned no valid token for that long. The copy keeps
+                its edits and retries.
             StoreError: The copy cannot save its edits, and so does not send them.
         """
         self._check_open()

@@ -214,9 +214,9 @@ class _AsyncCopyLink:
             _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, summary)
         with self._lock:
             self._roster.disconnect()
+            self._roster.note_attempt(error)
             if is_permanent:
-                for copy in [copy for copy in self._roster.copies.values() if copy.is_new and copy.store is None]:
-                    self._roster.remove(copy, error)
+                self._roster.fail_openings(error)
                 self._roster.report_outage(error)
                 self.stop_if_unused()
             elif self._failures >= len(self._client._endpoints) + (self._client._folder is not None):

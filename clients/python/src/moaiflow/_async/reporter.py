@@ -49,8 +49,10 @@ class _BatchClaim:
 
 
 def _is_outage(error: BaseException | None) -> bool:
-    """Whether the hub is down or overloaded, as opposed to rejecting one request."""
-    return isinstance(error, Unreachable) or (isinstance(error, HubError) and error.status in (408, 429, 503))
+    """Whether the hub is down or overloaded or the client waits for a token, as opposed to one rejected request."""
+    if isinstance(error, HubError):
+        return error.status in (408, 429, 503) or error._awaits_token
+    return isinstance(error, Unreachable)
 
 
 class _AsyncRequestQueue:

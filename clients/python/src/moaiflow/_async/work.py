@@ -156,7 +156,7 @@ class AsyncWork:
         except HubError as error:
             if _is_transient(error):
                 raise
-            # Any other rejection, such as for a deleted task or a revoked token, also ends the lease.
+            # Any other rejection, such as for a deleted task or a revoked fixed token, also ends the lease.
             lost = error if isinstance(error, LeaseLost) else LeaseLost(error.status, error.problem)
             if not self._is_ending:
                 self._lost = lost

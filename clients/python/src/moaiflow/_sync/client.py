@@ -76,6 +76,8 @@ class _Client:
         A POST is retried if it has an idempotency `key`, is read-only or is idempotent. Any other POST is retried only
         if it certainly had no effect, so it uses a new connection instead of an idle one that the hub may be about to
         close.
+
+        A refused token is renewed once. Only a call that passes an infinite `patience` waits for a valid one.
         """
         route = path
         path += _query_string(query)
@@ -91,6 +93,7 @@ class _Client:
         is_write = method != "GET" and not is_read_only
         waits = (waits or self._runtime.waits) if wait_ms or is_interruptible else None
         timeout = (timeout or self.timeout) + wait_ms / 1000
+        outlasts_refusals = patience == math.inf
         patience = self.patience if patience is None else patience
         backoff = _Backoff(patience)
         may_be_applied = is_ambiguous = False
@@ -122,6 +125,8 @@ class _Client:
                     elif query and "wait_ms" in query:
                         path = route + _query_string(query | {"wait_ms": wait_ms})
                     continue
+                if outlasts_refusals and error._awaits_token and self._back_off(backoff, waits):
+                    continue
                 error._was_retried = may_be_applied
                 if is_ambiguous:
                     error._note_lost_response()
@@ -144,6 +149,11 @@ class _Client:
 
     def _long_poll(self, wait_ms: float) -> _LongPoll:
         return _LongPoll(wait_ms, self._runtime.waits)
+
+    def _back_off(self, backoff: _Backoff, waits: _Waits | None, *, is_endless: bool = False) -> bool:
+        """Sleeps before another attempt at the same hub. Returns False if there is no time left."""
+        delay = backoff.next_delay(is_endless=is_endless)
+        return delay is not None and self._runtime.sleep(delay, waits)
 
     def _fail_over(
         self, failed: _Endpoint, failure: _AttemptFailed, backoff: _Backoff, waits: _Waits | None, *,
@@ -199,7 +209,11 @@ class _Client:
                     break
         except _TRANSPORT_ERRORS as error:
             raise _AttemptFailed(error) from error
-        return response.result(method, endpoint.url, path, has)
+        try:
+            return response.result(method, endpoint.url, path, has)
+        except HubError as error:
+            self._tokens.note_rejection(error)
+            raise
 
     def _exchange(
         self, method: str, path: str, data: bytes | None, headers: dict[str, str], endpoint: _Endpoint, timeout: float,
@@ -240,7 +254,9 @@ class _Client:
             response = _Response.decode(head, body, expects_json=head.status >= 300)
         except _TRANSPORT_ERRORS as error:
             raise _AttemptFailed(error) from error
-        raise response.error(method, endpoint.url, path)
+        failure = response.error(method, endpoint.url, path)
+        self._tokens.note_rejection(failure)
+        raise failure
 
     def _connect_timeout(self, timeout: float) -> float:
         return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)

@@ -272,8 +272,10 @@ class _CopyLifecycle:
         finally:
             self._live.watchers.discard(watch)
 
-    def _stall_error(self, seconds: float) -> Unreachable | StoreError:
-        return self._save_error or Unreachable(
+    def _stall_error(self, seconds: float) -> Exception:
+        if error := self._save_error or self._live.token_error:
+            return error.with_traceback(None)
+        return Unreachable(
             f"could not synchronize {self.key} within {seconds:g} s, and {len(self._edits.pending)} edits are "
             f"undelivered; check that the hub at {self._client._endpoint.url} is running")
 

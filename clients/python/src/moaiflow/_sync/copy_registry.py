@@ -9,7 +9,7 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from .._errors import StoreError, Unreachable
+from .._errors import HubError, StoreError, Unreachable, _is_transient
 from .._waits import _EXIT_TIMEOUT
 from .copy_callbacks import _Dispatcher
 from .copy_link import _CopyLink
@@ -94,9 +94,10 @@ def _close_copies(copies: Sequence[_CopyLifecycle]) -> None:
             try:
                 copy._synchronize(0 if is_down else patience, may_stay_offline=copy._store is not None)
             except Exception as error:  # noqa: BLE001, because it is raised below
-                is_slow = is_slow or isinstance(error, Unreachable)
+                is_outage = isinstance(error, (HubError, Unreachable)) and _is_transient(error)
+                is_slow = is_slow or is_outage
                 if copy._edits.pending and not copy._has_stopped:
-                    is_down = is_down or isinstance(error, Unreachable)
+                    is_down = is_down or is_outage
                     if copy._store is None:
                         errors.append(error)
             if rejection := copy._take_rejection():

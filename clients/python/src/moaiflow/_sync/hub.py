@@ -36,7 +36,8 @@ class Hub(_StreamingClient):
     For a cluster, separate the URLs with commas. If one hub does not respond, the client fails over to the next.
 
     `token` is an access token, or a function that returns one. The client calls the function for its first request, and
-    again whenever the hub refuses the token. With asyncio, it can be a coroutine function.
+    again whenever the hub refuses the token. With asyncio, it can be a coroutine function. If the hub refuses the new
+    token too, a call raises that 401. Open copies, streams and workers retry until the function returns a valid token.
 
     `timeout` is the number of seconds that a hub may be silent, in addition to a call's `wait_ms`. `patience` is the
     number of seconds for which a failed request is retried.

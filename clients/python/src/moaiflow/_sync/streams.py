@@ -14,7 +14,7 @@ from collections.abc import Generator
 from typing import IO, TYPE_CHECKING, Any
 
 from .._encoding import _query_string
-from .._errors import HubError, _log
+from .._errors import HubError, _is_transient, _log
 from .._models import _Event
 from .._responses import _EventParser
 from .._retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
@@ -39,8 +39,9 @@ class _StreamingClient(_Client):
     ) -> Generator[_Event, None, None]:
         """Yields the events of a stream, and reconnects after failures. If `resumes`, it continues after the last id.
 
-        A stream that never opens fails after `patience`. Once it has been open, it waits for its hub without a limit.
-        If another server responds, or a hub that lags behind, it waits for `patience`.
+        A stream that never opens fails after `patience`. Once it has been open, it waits without a limit for its hub,
+        and for a valid token from a function. If another server responds, or a hub that lags behind, it waits for
+        `patience`.
 
         Missed changes that span several events are fetched as pages instead. Each page has a position to resume from,
         whereas a stream that broke between two such events would repeat the first.
@@ -114,16 +115,12 @@ class _StreamingClient(_Client):
                         backoff, was_permanent = _Backoff(self.patience), True
                     if self._back_off(backoff, waits):
                         continue
-                # A server error may be temporary, but a rejection is final.
-                if not was_open or error.status < 500:
+                if not (was_open and _is_transient(error)):
                     raise
-                _log.warning("%s; retrying", error)
+                if not is_down:
+                    is_down = True
+                    _log.warning("%s; retrying", error)
                 self._back_off(backoff, waits, is_endless=True)
-
-    def _back_off(self, backoff: _Backoff, waits: _Waits, *, is_endless: bool = False) -> bool:
-        """Sleeps before reconnecting to the same hub. Returns False if there is no time left."""
-        delay = backoff.next_delay(is_endless=is_endless)
-        return delay is not None and self._runtime.sleep(delay, waits)
 
     def _download_backup(self, file: IO[bytes]) -> int:
         """Writes a complete backup to `file`, and returns its size."""
