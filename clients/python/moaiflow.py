@@ -80,6 +80,7 @@ from collections.abc import Callable, Collection, Container, Generator, Hashable
 from contextlib import AbstractContextManager
 from copy import deepcopy
 from dataclasses import KW_ONLY, dataclass, field, replace
+from enum import Enum, auto
 from json.encoder import encode_basestring
 from pathlib import Path
 from types import CodeType, FrameType, UnionType
@@ -91,8 +92,8 @@ __all__ = [
     "EditOutcome", "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory",
     "MemoryReader", "MergeConflict", "MergeRule", "Merged", "NotTheHub", "PendingChange", "PolicyReport",
     "PreparedChange", "Reading", "RefusedEdit", "Resolution", "SchemaViolation", "State", "StateReader", "StateVersion",
-    "StoreError", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Transaction",
-    "Unreachable", "UnsentEdits", "WaitEnded", "Work", "Written", "ballot", "policy_for",
+    "StoreError", "StoreReport", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted",
+    "Transaction", "Unreachable", "UnsentEdits", "WaitEnded", "Work", "Written", "ballot", "policy_for",
 ]
 
 
@@ -1989,11 +1990,11 @@ class _EditTooLarge(EditRejected, ValueError):
 
 
 class StoreError(_PrintableError):
-    """The store of a synchronized copy cannot be opened or saved."""
+    """The store of a synchronized copy cannot be opened, saved or removed."""
 
     def __init__(self, code: str, detail: str) -> None:
         super().__init__(code, detail)
-        # One of store_locked, store_mismatch, store_too_new, store_damaged and store_failed.
+        # One of store_locked, store_mismatch, store_too_new, store_damaged, store_failed and store_unsent.
         self.code = code
         self.detail = detail
 
@@ -6406,6 +6407,407 @@ class _Executor:
             job()
 
 
+# _store_lock.py: The lock of a copy's store. Other processes are refused at once, and this process hands it from copy
+# to copy.
+
+# The most seconds to wait for a holder that is opening or closing.
+_HANDOVER_TIMEOUT = 30.0
+# The seconds in which an open holder may still begin to close, because its `close` was only scheduled. A higher value
+# delays the error for a store that stays open.
+_HANDOVER_GRACE = 0.5
+
+
+class _HolderPhase(Enum):
+    OPENING = auto()
+    OPEN = auto()
+    CLOSING = auto()
+
+
+class _LockOutcome(Enum):
+    TAKEN = auto()
+    IN_USE = auto()
+    # The previous holder has deleted the lock's file, so the caller must start again.
+    REMOVED = auto()
+
+
+@dataclass
+class _LockHolders:
+    """The locks of one process, by device and inode. `changed` also guards their phases."""
+
+    changed: threading.Condition = field(default_factory=threading.Condition)
+    by_file: dict[tuple[int, int], _StoreLock] = field(default_factory=dict)
+
+
+# By process, because a fork copies neither the store locks nor the holder of a mutex.
+_LOCK_HOLDERS: dict[int, _LockHolders] = {}
+
+
+class _StoreLock:
+    """One thread acquires and releases it, and any thread reports the phase of its holder.
+
+    A holder that `is_brief` only sends or removes the store. It counts as closing from the start, waits only for
+    holders that are closing, and does not hurry them.
+    """
+
+    def __init__(self, path: Path, *, is_brief: bool) -> None:
+        self._path = path
+        self._is_brief = is_brief
+        self._holders = _LOCK_HOLDERS.setdefault(os.getpid(), _LockHolders())
+        self._file: io.FileIO | None = None
+        self._identity = (0, 0)
+        self._phase = _HolderPhase.CLOSING if is_brief else _HolderPhase.OPENING
+        self._opened_at = 0.0
+        self._is_cancelled = False
+        self._waiters: set[_StoreLock] = set()
+        # Another thread calls it when `is_wanted` has become true.
+        self.on_wanted: Callable[[], None] = lambda: None
+
+    @property
+    def is_wanted(self) -> bool:
+        """Whether the holder is closing, and a copy waits to continue with the store."""
+        return bool(self._waiters)
+
+    def note_open(self) -> None:
+        with self._holders.changed:
+            if self._phase is _HolderPhase.OPENING:
+                self._phase = _HolderPhase.OPEN
+                self._opened_at = time.monotonic()
+                self._holders.changed.notify_all()
+
+    def note_closing(self) -> None:
+        with self._holders.changed:
+            self._phase = _HolderPhase.CLOSING
+            self._holders.changed.notify_all()
+
+    def cancel(self) -> None:
+        """Ends the wait of `acquire`."""
+        self._is_cancelled = True
+        self.note_closing()
+
+    def acquire(self) -> _LockOutcome:
+        """The caller must call `release` after any outcome, and after OSError."""
+        import fcntl  # The rest of the client also works on systems without it.
+
+        try:
+            self._file = io.FileIO(self._path, "a")
+            _store_locks().add(self._file)
+            opened = os.fstat(self._file.fileno())
+            self._identity = opened.st_dev, opened.st_ino
+            if not self._wait_for_turn():
+                return _LockOutcome.IN_USE
+            fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return _LockOutcome.TAKEN if os.path.samestat(opened, self._path.stat()) else _LockOutcome.REMOVED
+        except BlockingIOError:
+            return _LockOutcome.IN_USE
+        except FileNotFoundError:
+            return _LockOutcome.REMOVED
+
+    def release(self) -> None:
+        file, self._file = self._file, None
+        if file is None:
+            return
+        import fcntl
+
+        with file:
+            # A child that has just been forked may still have the file open.
+            with contextlib.suppress(OSError):
+                fcntl.flock(file, fcntl.LOCK_UN)
+            # Until the file is closed, no other file can get its inode.
+            with self._holders.changed:
+                if self._holders.by_file.get(self._identity) is self:
+                    del self._holders.by_file[self._identity]
+                    self._holders.changed.notify_all()
+
+    def _wait_for_turn(self) -> bool:
+        """Returns whether no other holder in this process is left."""
+        started = time.monotonic()
+        with contextlib.ExitStack() as requests:
+            while True:
+                with self._holders.changed:
+                    holder = self._holders.by_file.setdefault(self._identity, self)
+                    if holder is self:
+                        return True
+                    remaining = self._wait_end(holder, started) - time.monotonic()
+                    if remaining <= 0 or self._is_cancelled:
+                        return False
+                    if self._is_brief or holder._phase is not _HolderPhase.CLOSING or self in holder._waiters:
+                        self._holders.changed.wait(remaining)
+                        continue
+                    holder._waiters.add(self)
+                    requests.callback(holder._waiters.discard, self)
+                # It takes the lock of the holder's copy, under which that copy reports its phase.
+                holder.on_wanted()
+
+    def _wait_end(self, holder: _StoreLock, started: float) -> float:
+        latest = started + _HANDOVER_TIMEOUT
+        if holder._phase is _HolderPhase.CLOSING:
+            return latest
+        if self._is_brief:
+            return started
+        if holder._phase is _HolderPhase.OPENING:
+            return latest
+        return min(latest, max(started, holder._opened_at) + _HANDOVER_GRACE)
+
+
+@functools.cache
+def _store_locks() -> weakref.WeakSet[io.FileIO]:
+    """A forked child closes these files, so that it does not keep its parent's stores locked."""
+    locks: weakref.WeakSet[io.FileIO] = weakref.WeakSet()
+
+    def close_all() -> None:
+        for lock in locks:
+            lock.close()
+
+    os.register_at_fork(after_in_child=close_all)
+    return locks
+
+
+# _store_file.py: The files of a copy's store: a lock, and a log of records with checksums
+# (docs/internals/CopyStores.md).
+
+_STORE_VERSION = 1
+_STORE_LOG = "python-copy.log"
+_STORE_LOCK = "python-copy.lock"
+# What a kill during a rewrite leaves behind.
+_STORE_DRAFTS = re.compile(r"(python-copy|damaged-[0-9a-f]{8})\.new")
+_DAMAGED_LOGS = re.compile(r"damaged-[0-9a-f]{8}\.log")
+# How often an opening starts again because the store was removed meanwhile.
+_MAX_LOCK_ATTEMPTS = 10
+# The bytes that may follow even a small first record. Fewer mean more rewrites, and more mean a slower opening.
+_MIN_LOG_BYTES = 1 << 20
+_CHECKSUM_FORMAT = b"%08x "
+_CHECKSUM_BYTES = len(_CHECKSUM_FORMAT % 0)
+
+
+class _StoreFile:
+    """Its methods block, and one thread uses it at a time.
+
+    `owner` is None if the log does not name one. A user that `is_brief` only sends or removes an existing store.
+    """
+
+    def __init__(
+        self, folder: str | os.PathLike[str], owner: dict[str, JSON] | None, *, is_brief: bool = False
+    ) -> None:
+        self.folder = _store_folder(folder)
+        self.owner = owner
+        self.is_brief = is_brief
+        self.lock = _StoreLock(self.folder / _STORE_LOCK, is_brief=is_brief)
+        self._path = self.folder / _STORE_LOG
+        # Each checksum starts from the previous one, so a missing or repeated record is damage too.
+        self._checksum = 0
+        self._size = 0
+        self._first_size = 0
+
+    @property
+    def needs_rewrite(self) -> bool:
+        return not self._size or self._size - self._first_size > max(self._first_size, _MIN_LOG_BYTES)
+
+    @property
+    def has_log(self) -> bool:
+        return os.path.isfile(self._path)
+
+    def open(self) -> list[dict[str, JSON]]:
+        """Locks the store, and returns its records. The caller must call `close`, also after StoreError."""
+        with self._reporting("opened"):
+            if self.take_lock() and self._path.exists():
+                return self._read_and_repair()
+        if self.is_brief:
+            raise self.error("store_failed", "was removed before its edits were sent")
+        return []
+
+    def take_lock(self) -> bool:
+        """Returns False if the user is brief and the folder is gone. The caller must call `close` in any case."""
+        with self._reporting("opened"):
+            for _ in range(_MAX_LOCK_ATTEMPTS):
+                if not self.is_brief:
+                    _create_folder(self.folder)
+                elif not self.folder.is_dir():
+                    return False
+                outcome = self.lock.acquire()
+                if outcome is _LockOutcome.TAKEN:
+                    return True
+                if outcome is _LockOutcome.IN_USE:
+                    break
+                self.lock.release()
+        raise self.error("store_locked", "is in use; close the other copy, or use another folder")
+
+    def close(self) -> None:
+        self.lock.release()
+
+    def error(self, code: str, problem: str) -> StoreError:
+        name = "the store" if self.owner is None else f"the store of {self.owner['key']}"
+        return StoreError(code, f"{name} in {self.folder} {problem}")
+
+    @contextlib.contextmanager
+    def _reporting(self, action: str) -> Iterator[None]:
+        try:
+            yield
+        except OSError as error:
+            raise self.error("store_failed", f"cannot be {action} ({error}); check the folder and its disk") from error
+
+    def read_owner(self) -> dict[str, JSON] | None:
+        """The owner that the log names, if it is readable. It needs no lock, because a rewrite is atomic."""
+        if not self.has_log:
+            return None
+        with self._reporting("read"), contextlib.suppress(FileNotFoundError), open(self._path, "rb") as file:
+            self._checksum = 0
+            header = self._parse(file.readline().removesuffix(b"\n")) or {}
+            owner = header.get("owner")
+            if isinstance(owner, dict) and owner.keys() >= {"swarm", "agent", "key", "kind"}:
+                return owner
+        return None
+
+    def read(self) -> list[dict[str, JSON]]:
+        """Returns the records of a locked store. Unlike `open`, it changes nothing, also if the log is damaged."""
+        with self._reporting("read"):
+            if not self.has_log:
+                return []
+            records, is_intact = self._parse_log(self._path.read_bytes())
+        if not is_intact:
+            raise self.error("store_damaged", "is damaged, so edits may be missing")
+        return records
+
+    def damaged_logs(self) -> list[Path]:
+        """The logs that earlier openings have set aside."""
+        with self._reporting("read"):
+            return self._files(_DAMAGED_LOGS)
+
+    def remove(self) -> None:
+        """Deletes the files of a locked store. The log goes late, so that an interrupted removal keeps the owner."""
+        with self._reporting("removed"):
+            for path in [*self._files(_STORE_DRAFTS), *self._files(_DAMAGED_LOGS), self._path]:
+                path.unlink(missing_ok=True)
+            _sync_path(self.folder)
+            (self.folder / _STORE_LOCK).unlink()
+
+    def _files(self, names: re.Pattern[str]) -> list[Path]:
+        return sorted(path for path in self.folder.iterdir() if names.fullmatch(path.name) and path.is_file())
+
+    def append(self, record: dict[str, JSON]) -> None:
+        size = self._size
+        # After a failure, the end of the log is unknown.
+        self._size = 0
+        line = self._line(record)
+        with open(self._path, "r+b") as file:
+            file.seek(size)
+            file.write(line)
+            file.flush()
+            _sync_to_disk(file.fileno())
+        self._size = size + len(line)
+
+    def rewrite(self, record: dict[str, JSON]) -> None:
+        self._size = 0
+        self._checksum = 0
+        line = self._line({"version": _STORE_VERSION, "owner": self.owner} | record)
+        _replace_file(self._path, line)
+        self._size = len(line)
+        self._first_size = len(line)
+
+    def _line(self, record: dict[str, JSON]) -> bytes:
+        body = _encode_json(record)
+        self._checksum = zlib.crc32(body, self._checksum)
+        return _CHECKSUM_FORMAT % self._checksum + body + b"\n"
+
+    def _parse_log(self, content: bytes) -> tuple[list[dict[str, JSON]], bool]:
+        """The readable records, and whether the log is intact."""
+        self._checksum = 0
+        self._size = 0
+        *lines, tail = content.split(b"\n")
+        records: list[dict[str, JSON]] = []
+        for line in lines:
+            if (record := self._parse(line)) is None:
+                break
+            if not records:
+                self._check_header(record)
+                self._first_size = len(line) + 1
+            records.append(record)
+            self._size += len(line) + 1
+        # A kill can cut the last record short, but cannot put another byte in place of its line break.
+        return records, bool(records) and len(records) == len(lines) and self._parse(tail[:-1]) is None
+
+    def _read_and_repair(self) -> list[dict[str, JSON]]:
+        content = self._path.read_bytes()
+        records, is_intact = self._parse_log(content)
+        if is_intact:
+            self._drop_unread()
+            return records
+        aside = self.folder / f"damaged-{hashlib.sha256(content).hexdigest()[:8]}.log"
+        _replace_file(aside, content)
+        self._drop_unread()
+        raise self.error(
+            "store_damaged", f"is damaged after {self._size} of {len(content)} bytes, so edits may be missing; the "
+            f"whole file is kept as {aside}; open the copy again to continue with the readable part")
+
+    def _parse(self, line: bytes) -> dict[str, JSON] | None:
+        body = line[_CHECKSUM_BYTES:]
+        checksum = zlib.crc32(body, self._checksum)
+        with contextlib.suppress(ValueError):
+            if line.startswith(_CHECKSUM_FORMAT % checksum) and isinstance(record := json.loads(body), dict):
+                self._checksum = checksum
+                return record
+        return None
+
+    def _check_header(self, record: dict[str, JSON]) -> None:
+        if (version := record.get("version")) != _STORE_VERSION:
+            raise self.error(
+                "store_too_new", f"has version {version}, but this client reads {_STORE_VERSION}; upgrade moaiflow")
+        if (owner := record.get("owner")) != self.owner:
+            raise self.error("store_mismatch", f"belongs to another copy, {owner}; give each copy its own folder")
+
+    def _drop_unread(self) -> None:
+        """It also flushes the rest, which a killed process may have left in the system's cache."""
+        if self._size:
+            os.truncate(self._path, self._size)
+            _sync_path(self._path)
+        else:
+            self._path.unlink()
+        _sync_path(self.folder)
+
+
+def _store_folder(folder: str | os.PathLike[str]) -> Path:
+    if not os.fspath(folder):
+        raise ValueError("the store cannot be empty; name a folder")
+    return Path(folder).expanduser().absolute()
+
+
+def _create_folder(folder: Path) -> None:
+    if not folder.is_dir():
+        _create_folder(folder.parent)
+        folder.mkdir(exist_ok=True)
+        _sync_path(folder.parent)
+
+
+def _replace_file(path: Path, content: bytes) -> None:
+    draft = path.with_suffix(".new")
+    try:
+        with open(draft, "wb", opener=functools.partial(os.open, mode=0o600)) as file:
+            file.write(content)
+            file.flush()
+            _sync_to_disk(file.fileno())
+        draft.replace(path)
+    finally:
+        draft.unlink(missing_ok=True)
+    _sync_path(path.parent)
+
+
+def _sync_path(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        _sync_to_disk(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def _sync_to_disk(descriptor: int) -> None:
+    os.fsync(descriptor)
+    if sys.platform == "darwin":
+        import fcntl
+
+        # There, fsync leaves the data in the drive's cache. Some file systems lack this call.
+        with contextlib.suppress(OSError):
+            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+
+
 # _copy_changes.py: The changes that a synchronized copy reports, and the bounded queue in which they wait for a reader.
 
 _MAX_QUEUED_CHANGES = 1000
@@ -6470,62 +6872,6 @@ def _combine_changes(changes: list[CopyChange], before: JSON, after: JSON) -> Co
         lost=[loss for change in changes for loss in change.lost][-_MAX_LOST_EDITS:],
         rejection=next((change.rejection for change in changes if change.rejection), None),
         combined=[part for change in changes for part in change.combined][-_MAX_COMBINED_PARTS:])
-
-
-# _copy_status.py: The records in which a synchronized copy describes its connection and its undelivered edits.
-
-@dataclass(frozen=True)
-class CopyStatus:
-    """The state of a synchronized copy, from its `status` or `on_status`."""
-
-    connected: bool
-    # The edits that the hub has not decided yet.
-    pending_edits: int
-    # The edits that are not on disk yet. It is 0 without a store.
-    unsaved_edits: int
-    # Why the copy has stopped, cannot save, or waits for a valid token or for room in the swarm.
-    error: Exception | None
-
-
-@dataclass(frozen=True)
-class UnsentEdits:
-    """The edits of a copy that have no outcome. The hub may have applied those whose response was lost."""
-
-    count: int
-    # The value with and without the edits. Both are plain JSON, also for a typed copy.
-    value: JSON
-    confirmed: JSON
-
-
-@dataclass(frozen=True)
-class RefusedEdit:
-    """The edits of one rejection, which a store keeps until you pass `id` to `discard_refused`."""
-
-    id: int
-    # With `outcome_unknown`, the hub may have applied the edits.
-    code: str
-    detail: str
-    conflict_id: int | None
-    # As in `EditRejected`.
-    patch: list[dict[str, JSON]]
-    operations: list[Operation]
-
-
-class _StatusQueue:
-    """Has the current status if its reader has not seen it, so a slow reader skips some. The caller locks."""
-
-    def __init__(self, current: Callable[[], CopyStatus]) -> None:
-        self._current = current
-        self._seen = current()
-
-    def __bool__(self) -> bool:
-        return self._current() != self._seen
-
-    def take(self) -> CopyStatus | None:
-        if not self:
-            return None
-        self._seen = self._current()
-        return self._seen
 
 
 # _operations.py: Turns an edited counter, set, map or register into operations, and applies operations to a frozen
@@ -6611,6 +6957,78 @@ def _by_identity(elements: list[JSON]) -> dict[object, JSON]:
 def _element_identity(element: JSON) -> object:
     """Python considers True, 1 and 1.0 equal, but the hub does not."""
     return element if type(element) in _PLAIN_ELEMENTS else _canonical_json(element)
+
+
+# _copy_status.py: The records in which a synchronized copy describes its connection and its undelivered edits.
+
+@dataclass(frozen=True)
+class CopyStatus:
+    """The state of a synchronized copy, from its `status` or `on_status`."""
+
+    connected: bool
+    # The edits that the hub has not decided yet.
+    pending_edits: int
+    # The edits that are not on disk yet. It is 0 without a store.
+    unsaved_edits: int
+    # Why the copy has stopped, cannot save, or waits for a valid token or for room in the swarm.
+    error: Exception | None
+
+
+@dataclass(frozen=True)
+class UnsentEdits:
+    """The edits of a copy that have no outcome. The hub may have applied those whose response was lost."""
+
+    count: int
+    # The value with and without the edits. Both are plain JSON, also for a typed copy.
+    value: JSON
+    confirmed: JSON
+
+
+@dataclass(frozen=True)
+class RefusedEdit:
+    """The edits of one rejection, which a store keeps until you pass `id` to `discard_refused`."""
+
+    id: int
+    # With `outcome_unknown`, the hub may have applied the edits.
+    code: str
+    detail: str
+    conflict_id: int | None
+    # As in `EditRejected`.
+    patch: list[dict[str, JSON]]
+    operations: list[Operation]
+
+
+@dataclass(frozen=True)
+class StoreReport:
+    """What `send_stored` has done with one store."""
+
+    folder: Path
+    # With these and `folder`, you can open the store's copy. They are None if the store is too damaged to tell.
+    key: str | None
+    type: _CopyKind | None
+    # "sent": no edit is left. "refused": only `refused_edits` are left. "in_use": another copy has the store, and sends
+    # its edits. "failed": see `error`. The store keeps the edits that were not sent.
+    status: Literal["sent", "refused", "in_use", "failed"]
+    # All rejections that the store keeps, including those of earlier openings.
+    refused_edits: list[RefusedEdit]
+    error: Exception | None
+
+
+class _StatusQueue:
+    """Has the current status if its reader has not seen it, so a slow reader skips some. The caller locks."""
+
+    def __init__(self, current: Callable[[], CopyStatus]) -> None:
+        self._current = current
+        self._seen = current()
+
+    def __bool__(self) -> bool:
+        return self._current() != self._seen
+
+    def take(self) -> CopyStatus | None:
+        if not self:
+            return None
+        self._seen = self._current()
+        return self._seen
 
 
 # _held_paths.py: The paths at which a copy shows its own pending edits instead of the confirmed value.
@@ -8267,190 +8685,6 @@ def _cursor_revision(cursor: str) -> int:
     return int(cursor.rpartition("-")[2])
 
 
-# _store_file.py: The files of a copy's store: a lock, and a log of records with checksums
-# (docs/internals/CopyStores.md).
-
-_STORE_VERSION = 1
-# The bytes that may follow even a small first record. Fewer mean more rewrites, and more mean a slower opening.
-_MIN_LOG_BYTES = 1 << 20
-_CHECKSUM_FORMAT = b"%08x "
-_CHECKSUM_BYTES = len(_CHECKSUM_FORMAT % 0)
-
-
-class _StoreFile:
-    """Its methods block, and one thread uses it at a time."""
-
-    def __init__(self, folder: str | os.PathLike[str], owner: dict[str, JSON]) -> None:
-        if not os.fspath(folder):
-            raise ValueError("the store cannot be empty; name a folder")
-        self.folder = Path(folder).expanduser().absolute()
-        self._path = self.folder / "python-copy.log"
-        self._owner = owner
-        self._lock: io.FileIO | None = None
-        # Each checksum starts from the previous one, so a missing or repeated record is damage too.
-        self._checksum = 0
-        self._size = 0
-        self._first_size = 0
-
-    @property
-    def needs_rewrite(self) -> bool:
-        return not self._size or self._size - self._first_size > max(self._first_size, _MIN_LOG_BYTES)
-
-    def open(self) -> list[dict[str, JSON]]:
-        """Locks the store, and returns its records. The caller must call `close`, also after StoreError."""
-        try:
-            _create_folder(self.folder)
-            self._take_lock()
-            return self._read() if self._path.exists() else []
-        except OSError as error:
-            raise self.error("store_failed", f"cannot be opened ({error}); check the folder and its disk") from error
-
-    def close(self) -> None:
-        if self._lock is not None:
-            import fcntl
-
-            # A child that has just been forked may still have the file open.
-            with self._lock, contextlib.suppress(OSError):
-                fcntl.flock(self._lock, fcntl.LOCK_UN)
-
-    def error(self, code: str, problem: str) -> StoreError:
-        return StoreError(code, f"the store of {self._owner['key']} in {self.folder} {problem}")
-
-    def append(self, record: dict[str, JSON]) -> None:
-        size = self._size
-        # After a failure, the end of the log is unknown.
-        self._size = 0
-        line = self._line(record)
-        with open(self._path, "r+b") as file:
-            file.seek(size)
-            file.write(line)
-            file.flush()
-            _sync_to_disk(file.fileno())
-        self._size = size + len(line)
-
-    def rewrite(self, record: dict[str, JSON]) -> None:
-        self._size = 0
-        self._checksum = 0
-        line = self._line({"version": _STORE_VERSION, "owner": self._owner} | record)
-        _replace_file(self._path, line)
-        self._size = len(line)
-        self._first_size = len(line)
-
-    def _line(self, record: dict[str, JSON]) -> bytes:
-        body = _encode_json(record)
-        self._checksum = zlib.crc32(body, self._checksum)
-        return _CHECKSUM_FORMAT % self._checksum + body + b"\n"
-
-    def _take_lock(self) -> None:
-        import fcntl  # The rest of the client also works on systems without it.
-
-        self._lock = io.FileIO(self.folder / "python-copy.lock", "a")
-        _store_locks().add(self._lock)
-        try:
-            fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            raise self.error("store_locked", "is in use; close the other copy, or use another folder") from None
-
-    def _read(self) -> list[dict[str, JSON]]:
-        content = self._path.read_bytes()
-        *lines, tail = content.split(b"\n")
-        records: list[dict[str, JSON]] = []
-        for line in lines:
-            if (record := self._parse(line)) is None:
-                break
-            if not records:
-                self._check_header(record)
-                self._first_size = len(line) + 1
-            records.append(record)
-            self._size += len(line) + 1
-        # A kill can cut the last record short, but cannot put another byte in place of its line break.
-        if records and len(records) == len(lines) and self._parse(tail[:-1]) is None:
-            self._drop_unread()
-            return records
-        aside = self.folder / f"damaged-{hashlib.sha256(content).hexdigest()[:8]}.log"
-        _replace_file(aside, content)
-        self._drop_unread()
-        raise self.error(
-            "store_damaged", f"is damaged after {self._size} of {len(content)} bytes, so edits may be missing; the "
-            f"whole file is kept as {aside}; open the copy again to continue with the readable part")
-
-    def _parse(self, line: bytes) -> dict[str, JSON] | None:
-        body = line[_CHECKSUM_BYTES:]
-        checksum = zlib.crc32(body, self._checksum)
-        with contextlib.suppress(ValueError):
-            if line.startswith(_CHECKSUM_FORMAT % checksum) and isinstance(record := json.loads(body), dict):
-                self._checksum = checksum
-                return record
-        return None
-
-    def _check_header(self, record: dict[str, JSON]) -> None:
-        if (version := record.get("version")) != _STORE_VERSION:
-            raise self.error(
-                "store_too_new", f"has version {version}, but this client reads {_STORE_VERSION}; upgrade moaiflow")
-        if (owner := record.get("owner")) != self._owner:
-            raise self.error("store_mismatch", f"belongs to another copy, {owner}; give each copy its own folder")
-
-    def _drop_unread(self) -> None:
-        """It also flushes the rest, which a killed process may have left in the system's cache."""
-        if self._size:
-            os.truncate(self._path, self._size)
-            _sync_path(self._path)
-        else:
-            self._path.unlink()
-        _sync_path(self.folder)
-
-
-@functools.cache
-def _store_locks() -> weakref.WeakSet[io.FileIO]:
-    """A forked child closes these files, so that it does not keep its parent's stores locked."""
-    locks: weakref.WeakSet[io.FileIO] = weakref.WeakSet()
-
-    def close_all() -> None:
-        for lock in locks:
-            lock.close()
-
-    os.register_at_fork(after_in_child=close_all)
-    return locks
-
-
-def _create_folder(folder: Path) -> None:
-    if not folder.is_dir():
-        _create_folder(folder.parent)
-        folder.mkdir(exist_ok=True)
-        _sync_path(folder.parent)
-
-
-def _replace_file(path: Path, content: bytes) -> None:
-    draft = path.with_suffix(".new")
-    try:
-        with open(draft, "wb", opener=functools.partial(os.open, mode=0o600)) as file:
-            file.write(content)
-            file.flush()
-            _sync_to_disk(file.fileno())
-        draft.replace(path)
-    finally:
-        draft.unlink(missing_ok=True)
-    _sync_path(path.parent)
-
-
-def _sync_path(path: Path) -> None:
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
-        _sync_to_disk(descriptor)
-    finally:
-        os.close(descriptor)
-
-
-def _sync_to_disk(descriptor: int) -> None:
-    os.fsync(descriptor)
-    if sys.platform == "darwin":
-        import fcntl
-
-        # There, fsync leaves the data in the drive's cache. Some file systems lack this call.
-        with contextlib.suppress(OSError):
-            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
-
-
 # _store_records.py: Converts between a copy's state and the records of its store (docs/internals/CopyStores.md). It has
 # no I/O. `clock_offset` is the wall clock minus the monotonic clock, in seconds.
 
@@ -8651,6 +8885,16 @@ def _refused_patch(edits: list[_PendingEdit]) -> list[_Step]:
 
 # _copy_store.py: Saves a copy in the background.
 
+@contextlib.contextmanager
+def _replaying(file: _StoreFile) -> Iterator[None]:
+    """Reports records that have valid checksums, but cannot be replayed."""
+    try:
+        yield
+    except (_PatchMisfit, AttributeError, LookupError, RecursionError, TypeError, ValueError) as error:
+        problem = f"has records that do not fit together ({error!r}); restore a backup, or use another folder"
+        raise file.error("store_damaged", problem) from error
+
+
 class _CopyStore:
     """Both clients save in a thread, so that neither a slow disk nor a busy event loop delays the other.
 
@@ -8675,6 +8919,11 @@ class _CopyStore:
 
     def start(self, initial: JSON, report: Callable[[], None]) -> None:
         """Loads the copy, and saves it from then on. It calls `report` with the lock after each step."""
+        def report_wanted() -> None:
+            with self._lock:
+                report()
+
+        self.file.lock.on_wanted = report_wanted
         self._thread = threading.Thread(
             target=self._run, args=(initial, report), name="moaiflow-copy-store", daemon=True)
         self._thread.start()
@@ -8696,6 +8945,7 @@ class _CopyStore:
     def close(self, timeout: float) -> None:
         """Saves once more and unlocks the store, which continues in the background after `timeout` seconds."""
         self._is_closing = True
+        self.file.lock.cancel()
         self._wakeup.set()
         if self._thread is not None and not self.is_closed:
             self._thread.join(timeout)
@@ -8718,11 +8968,8 @@ class _CopyStore:
     def _load(self, initial: JSON) -> None:
         records = self.file.open()
         now = time.monotonic()
-        try:
+        with _replaying(self.file):
             self.recorder.restore(records, initial, now, time.time() - now)
-        except (_PatchMisfit, AttributeError, LookupError, RecursionError, TypeError, ValueError) as error:
-            problem = f"has records that do not fit together ({error!r}); restore a backup, or use another folder"
-            raise self.file.error("store_damaged", problem) from error
 
     def _save_until_closed(self, report: Callable[[], None]) -> None:
         backoff = _Backoff(0)
@@ -9222,6 +9469,8 @@ class _CopyRoster:
         self._to_suspend: dict[str, _LiveCopy] = {}
         # The IDs that the hub has not suspended. With hubs up to 0.6.0, only a new stream gets rid of them.
         self._stray_ids: set[str] = set()
+        # The IDs that stored copies have left on this stream with pending edits, and so come back with their stores.
+        self._unfinished_ids: set[str] = set()
         # The time at which each copy that pauses within a run gets its turn.
         self._paused: dict[_LiveCopy, float] = {}
         # The IDs of the copies that confirm each sync request.
@@ -9246,6 +9495,10 @@ class _CopyRoster:
     @property
     def is_all_open(self) -> bool:
         return all(copy.state.is_open for copy in reversed(self.copies.values()))
+
+    def needs_new_stream(self, copy: _LiveCopy) -> bool:
+        """Whether the stream may still bring updates for an earlier opening, which the copy would take for its own."""
+        return copy.id in self._unfinished_ids
 
     def add(self, copy: _LiveCopy) -> None:
         if copy.id in self.copies:
@@ -9277,6 +9530,8 @@ class _CopyRoster:
             self._to_close[copy] = None
         else:
             self._to_suspend[copy.id] = copy
+            if copy.state.edits.pending:
+                self._unfinished_ids.add(copy.id)
 
     def release(self, copies: Iterable[_LiveCopy] | None = None) -> None:
         """Stops telling the hub that these copies, or all removed copies, have closed."""
@@ -9323,6 +9578,7 @@ class _CopyRoster:
         self.stream = None
         for due in (self._to_open, self._turns, self._paused, self._to_confirm, self._deadlines, self._stray_ids):
             due.clear()
+        self._unfinished_ids.clear()
         # A read-only copy ends with its stream.
         self.release([copy for copy in self._to_close if copy.is_read_only])
         self._end_suspensions(list(self._to_suspend))
@@ -10067,6 +10323,8 @@ class _CopyLink:
 
     def add(self, copy: _LiveCopy) -> None:
         with self._lock:
+            if self._roster.needs_new_stream(copy):
+                self._stream_waits.end()
             self._roster.add(copy)
             self._send_now()
 
@@ -10320,6 +10578,11 @@ class _CopyRegistry:
                 self._cancel_exit_handler()
                 self._cancel_exit_handler = None
 
+    def open_stores(self) -> dict[_CopyLifecycle, _StoreFile]:
+        """The store of each copy that is not closing."""
+        with self.lock:
+            return {copy: copy._store.file for copy in self._copies if copy._store and not copy._is_closing}
+
     def close_all(self) -> None:
         _close_copies(list(self._copies))
 
@@ -10340,6 +10603,8 @@ def _close_copies(copies: Sequence[_CopyLifecycle]) -> None:
     is_slow = False
     is_down = False
     try:
+        for copy in copies:
+            copy._offer_store()
         for copy in copies:
             # If the hub has all edits of a copy, an outage is neither worth a long wait nor an error.
             has_edits = copy._stop_editing()
@@ -12406,8 +12671,12 @@ _DISK_TIMEOUT = 60.0
 
 class _CopyLifecycle:
     def __init__(
-        self, client: _StreamingClient, swarm: str, live: _LiveCopy, folder: str | os.PathLike[str] | None
+        self, client: _StreamingClient, swarm: str, live: _LiveCopy, folder: str | os.PathLike[str] | None, *,
+        is_brief: bool = False,
     ) -> None:
+        """A copy that `is_brief` only sends the edits of an existing store, until another copy wants that store."""
+        if client._consistency.level == "stale":
+            raise ValueError('a stale read could hide a copy\'s own edits; use a client with consistency="session"')
         self.key = live.key
         self._client = client
         self._swarm = swarm
@@ -12420,7 +12689,8 @@ class _CopyLifecycle:
         self._lock = self._registry.lock
         if folder is not None:
             agent = None if live.is_read_only else live.agent
-            file = _StoreFile(folder, {"swarm": swarm, "agent": agent, "key": live.key, "kind": self._edits.kind})
+            owner = {"swarm": swarm, "agent": agent, "key": live.key, "kind": self._edits.kind}
+            file = _StoreFile(folder, owner, is_brief=is_brief)
             live.store = _CopyStore(file, _StoreRecorder(live.state, live.own_id), self._lock)
         self._store = live.store
 
@@ -12451,6 +12721,8 @@ class _CopyLifecycle:
             finally:
                 self._abandon()
             raise
+        if self._store is not None:
+            self._store.file.lock.note_open()
 
     def _wait_for_first_attempt(self) -> None:
         live = self._live
@@ -12459,7 +12731,7 @@ class _CopyLifecycle:
             return live.has_ended or not live.is_new
 
         def has_tried() -> bool:
-            return has_outcome() or live.connection_error is not None
+            return has_outcome() or live.connection_error is not None or self._is_store_wanted
 
         if self._store is not None:
             self._wait_until(has_tried, _STORED_OPEN_TIMEOUT)
@@ -12488,6 +12760,7 @@ class _CopyLifecycle:
             self._is_closing = True
             self._has_stopped = True
             self._link.remove(self._live)
+        self._offer_store()
         if self._store is None and (count := len(self._edits.pending)):
             _log.error("the copy of %s has closed with %d edits that may not have reached the hub", self.key, count)
 
@@ -12531,6 +12804,15 @@ class _CopyLifecycle:
             store.close(_EXIT_TIMEOUT)
             raise
 
+    def _offer_store(self) -> None:
+        """Lets other openings in this process wait for the store."""
+        if self._store is not None:
+            self._store.file.lock.note_closing()
+
+    @property
+    def _is_store_wanted(self) -> bool:
+        return self._store is not None and self._store.file.lock.is_wanted
+
     def _save(self) -> None:
         if (store := self._store) is not None:
             changes = store.save_now()
@@ -12572,13 +12854,15 @@ class _CopyLifecycle:
     def _synchronize(self, patience: float, *, may_stay_offline: bool = False) -> None:
         if self._live.is_read_only:
             return
+        may_hand_over = may_stay_offline or (self._store is not None and self._store.file.is_brief)
         with self._lock:
             flush = self._live.state.begin_flush()
             decided = self._edits.decided
             self._link.schedule(self._live)
 
         def is_over() -> bool:
-            return flush.is_complete or (may_stay_offline and not self._live.is_connected)
+            is_offline = may_stay_offline and not self._live.is_connected
+            return flush.is_complete or is_offline or (may_hand_over and self._is_store_wanted)
 
         def has_progress() -> bool:
             has_failed = self._live.has_ended or self._save_error is not None
@@ -12682,8 +12966,6 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
             raise ValueError(f"the type must be document, counter, set, map or register, or a model, not {type!r}")
         if not isinstance(key, str):
             raise TypeError(f"a key must be a string, not {key!r}")
-        if client._consistency.level == "stale":
-            raise ValueError('a stale read could hide a copy\'s own edits; use a client with consistency="session"')
         # A request that cannot be encoded would stop the client's other copies.
         _encode_json([agent, key])
         super().__init__(client, swarm, _LiveCopy(agent, key, kind, is_read_only=read_only), store)
@@ -12922,7 +13204,8 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
         """Flushes and stops the copy. Raises if edits were rejected or could not be delivered.
 
         A copy with a store flushes only while it is connected, and keeps undelivered edits for its next opening. It
-        raises `StoreError` if it cannot save them.
+        raises `StoreError` if it cannot save them. If this process opens the store again meanwhile, the new copy takes
+        over the undelivered edits.
         """
         if os.getpid() == self._process and not self._has_stopped:
             _close_copies([self])
@@ -13188,6 +13471,218 @@ def _updated_value(key: str, draft: JSON, returned: JSON) -> JSON:
     raise TypeError(
         f"the function for {key!r} returned None, and cannot have changed a {type(draft).__name__} in place; "
         "return the new value, or use merge to write null")
+
+
+# _store_folders.py: Finds, inspects and removes the stores below a folder. Its functions block.
+
+# The most stores that the error for unsent edits names.
+_MAX_NAMED_STORES = 5
+
+
+@dataclass(frozen=True)
+class _StoreScope:
+    """The stores below `root` that belong to a swarm and to one of `agents`. A read-only store has the agent None."""
+
+    root: Path
+    swarm: str
+    agents: frozenset[str | None]
+
+    def covers(self, file: _StoreFile) -> bool:
+        return self._has_owner(file.owner) and file.folder.resolve().is_relative_to(self.root.resolve())
+
+    def find(self) -> list[_StoreFile]:
+        """Includes the stores that name no owner, because they may be in scope."""
+        found = []
+        for folder in sorted(self._folders()):
+            owner = None
+            # The error comes again when the store is read, where it does not affect the other stores.
+            with contextlib.suppress(StoreError):
+                owner = _StoreFile(folder, None).read_owner()
+            # Without a readable owner, only the lock's file shows that the folder is a store.
+            if self._has_owner(owner) or (owner is None and _has_lock_file(folder)):
+                found.append(_StoreFile(folder, owner, is_brief=True))
+        return found
+
+    def _has_owner(self, owner: dict[str, JSON] | None) -> bool:
+        return owner is not None and owner["swarm"] == self.swarm and owner["agent"] in self.agents
+
+    def _folders(self) -> Iterator[Path]:
+        def check(error: OSError) -> None:
+            # This user cannot have a store in a subfolder that it must not read, such as lost+found.
+            is_foreign = isinstance(error, PermissionError) and Path(error.filename) != self.root
+            if not (is_foreign or isinstance(error, FileNotFoundError)):
+                detail = f"cannot search {self.root} for stores ({error}); check the folder and its disk"
+                raise StoreError("store_failed", detail) from error
+
+        for folder, _, names in os.walk(self.root, onerror=check):
+            if _STORE_LOG in names or _STORE_LOCK in names:
+                yield Path(folder)
+
+
+def _has_lock_file(folder: Path) -> bool:
+    with contextlib.suppress(OSError):
+        return (folder / _STORE_LOCK).is_file() and (folder / _STORE_LOCK).stat().st_size == 0
+    return False
+
+
+@contextlib.contextmanager
+def _locking(file: _StoreFile) -> Iterator[bool]:
+    """Yields whether the store is still the one that was found."""
+    with contextlib.closing(file):
+        yield file.take_lock() and (not file.has_log or file.read_owner() == file.owner)
+
+
+def _replay_of(file: _StoreFile) -> _StoreReplay:
+    replay = _StoreReplay()
+    records = file.read()
+    with _replaying(file):
+        for record in records:
+            replay.add(_freeze(record))
+    return replay
+
+
+def _inspect_store(file: _StoreFile) -> _StoreReplay:
+    """Reads a store without changing it. One that was removed meanwhile is empty."""
+    with _locking(file) as exists:
+        return _replay_of(file) if exists else _StoreReplay()
+
+
+def _remove_stores(scope: _StoreScope, *, discard_unsent: bool) -> None:
+    """Checks all stores before it removes any. It locks one at a time, because a process can open only so many files.
+
+    So it checks each store again before its removal. If another process has used one between the two checks, the call
+    fails after it has removed some of the others.
+    """
+    files = scope.find()
+    unsent = []
+    for file in files:
+        with _locking(file) as exists:
+            if exists and not discard_unsent and _has_unsent_edits(file):
+                unsent.append(file)
+    if unsent:
+        raise _unsent_error(unsent)
+    # A folder can be empty only after the stores within it are gone.
+    for file in reversed(files):
+        with _locking(file) as exists:
+            if not exists:
+                continue
+            if not discard_unsent and _has_unsent_edits(file):
+                raise _unsent_error([file])
+            file.remove()
+            if file.folder != scope.root:
+                with contextlib.suppress(OSError):  # The folder has other files.
+                    file.folder.rmdir()
+
+
+def _has_unsent_edits(file: _StoreFile) -> bool:
+    """Raises StoreError if that is unknown."""
+    if file.owner is not None and file.owner["agent"] is None:
+        return False
+    try:
+        if damaged := file.damaged_logs():
+            raise file.error("store_damaged", f"has the damaged log {damaged[0].name}, which may have unsent edits")
+        return bool(_replay_of(file).edits)
+    except StoreError as error:
+        if error.code == "store_failed":
+            raise
+        raise StoreError(error.code, f"{error.detail}; to remove it anyway, pass discard_unsent=True") from error
+
+
+def _unsent_error(files: list[_StoreFile]) -> StoreError:
+    names = ", ".join(str(file.folder) for file in files[:_MAX_NAMED_STORES])
+    rest = f" and {len(files) - _MAX_NAMED_STORES} more" if len(files) > _MAX_NAMED_STORES else ""
+    return StoreError(
+        "store_unsent", f"unsent edits remain in {names}{rest}; call send_stored() first, or pass discard_unsent=True")
+
+
+# _sync/stores.py: Sends and clears the stores in a folder.
+
+def _send_stored(
+    client: _StreamingClient, swarm: str, agent: str, folder: str | os.PathLike[str]
+) -> list[StoreReport]:
+    scope = _StoreScope(_store_folder(folder), swarm, frozenset([agent]))
+    sender = _StoreSender(client)
+    reports = [sender.send(file) for file in client._runtime.run_blocking(scope.find)]
+    return [report for report in reports if report is not None]
+
+
+def _clear_stores(
+    client: _StreamingClient, swarm: str, agent: str | None, folder: str | os.PathLike[str], *,
+    discard_unsent: bool,
+) -> None:
+    scope = _StoreScope(_store_folder(folder), swarm, frozenset([agent, None]))
+    stores = _CopyRegistry.of(client).open_stores()
+    copies = client._runtime.run_blocking(lambda: [copy for copy, file in stores.items() if scope.covers(file)])
+    with contextlib.suppress(EditRejected, StoreError) if discard_unsent else contextlib.nullcontext():
+        _close_copies(copies)
+    client._runtime.run_blocking(functools.partial(_remove_stores, scope, discard_unsent=discard_unsent))
+
+
+class _StoreSender:
+    """Sends one store at a time, and waits only once for a hub that is down."""
+
+    def __init__(self, client: _StreamingClient) -> None:
+        self._client = client
+        # The error that would also keep all further stores from being sent.
+        self._outage: Exception | None = None
+
+    def send(self, file: _StoreFile) -> StoreReport | None:
+        """Returns None for a folder that has no owner and no edits."""
+        try:
+            stored = self._client._runtime.run_blocking(functools.partial(_inspect_store, file))
+        except StoreError as error:
+            if error.code != "store_damaged" or file.owner is None:
+                return _store_report(file, [], error)
+            # The opening sets the damage aside, so that the next call can send the readable edits.
+            return self._deliver(file, file.owner)
+        if file.owner is None:
+            return None
+        if stored.edits and self._outage is None:
+            return self._deliver(file, file.owner)
+        return _store_report(file, stored.refused.values(), self._outage if stored.edits else None)
+
+    def _deliver(self, file: _StoreFile, owner: dict[str, JSON]) -> StoreReport:
+        live = _LiveCopy(owner["agent"], owner["key"], owner["kind"])
+        copy = _CopyLifecycle(self._client, owner["swarm"], live, file.folder, is_brief=True)
+        failure: Exception | None = None
+        try:
+            copy._open(_ABSENT)
+            self._flush_and_close(copy)
+        except (HubError, StoreError, Unreachable) as error:
+            failure = error
+        except RuntimeError as error:
+            # The program has closed the copy, with its client or by clearing the stores.
+            failure = self._outage = error
+        if failure is None and copy._edits.pending:
+            failure = file.error("store_locked", "was taken over by another copy")
+        return _store_report(file, live.store.recorder.refused.values() if live.store else [], failure)
+
+    def _flush_and_close(self, copy: _CopyLifecycle) -> None:
+        try:
+            copy._synchronize(copy._patience)
+        except (HubError, Unreachable) as error:
+            # A swarm that has no room for one store's edits may take those of another.
+            if _is_transient(error) and copy._live.shortage is None:
+                self._outage = error
+            # The hub may have become unreachable after the last outcome.
+            if copy._edits.pending:
+                raise
+        finally:
+            # A copy that has stopped does not flush again.
+            copy._stop()
+            with contextlib.suppress(EditRejected):  # The store keeps the rejections.
+                _close_copies([copy])
+
+
+def _store_report(file: _StoreFile, refused: Iterable[RefusedEdit], error: Exception | None) -> StoreReport:
+    refused_edits = list(refused)
+    status: Literal["sent", "refused", "in_use", "failed"] = "refused" if refused_edits else "sent"
+    if isinstance(error, StoreError) and error.code == "store_locked":
+        status, error = "in_use", None
+    elif error is not None:
+        status = "failed"
+    owner = file.owner or {}
+    return StoreReport(file.folder, owner.get("key"), owner.get("kind"), status, refused_edits, error)
 
 
 # _call_log.py: Decides whether the calls of one run of a transaction allow its commit. It has no I/O.
@@ -14296,7 +14791,8 @@ class StateReader(_ConflictReader):
 
         With `store`, the copy keeps its value and its edits in that folder, which belongs to this copy alone. It then
         opens and takes edits without a hub, and this call waits at most 2 s for the current value. It raises
-        `StoreError` if the store is locked, damaged or another copy's.
+        `StoreError` if the store is locked, damaged or another copy's. If this process is closing the store, the call
+        waits up to 30 s for it, and continues with its edits.
         """
         swarm = self._swarm
         agent = self.agent if isinstance(self, State) else None
@@ -14320,6 +14816,22 @@ class StateReader(_ConflictReader):
                 _encode_json(first_value)
         copy._open(first_value)
         return copy
+
+    def clear_stores(self, folder: str | os.PathLike[str], discard_unsent: bool = False) -> None:
+        """Closes this client's copies that have their stores in `folder`, and removes the stores, as for a logout.
+
+        It covers the stores of this agent and the read-only stores, both of this swarm, at any depth. It leaves all
+        other stores and files, and does not follow symbolic links. Refused edits are removed with their stores. Call
+        `send_stored` first to deliver the edits of closed copies.
+
+        Raises:
+            StoreError: With the code `store_unsent`, a store has unsent edits. With `store_damaged` or `store_too_new`,
+                it may have some. Pass `discard_unsent` to remove it anyway. With `store_locked`, another client or
+                process has a store open. The copies are then closed, but nothing is removed.
+            EditRejected: Closing a copy has reported a rejection, and `discard_unsent` is false. Nothing is removed.
+        """
+        agent = self.agent if isinstance(self, State) else None
+        _clear_stores(self._swarm.hub, self._swarm.name, agent, folder, discard_unsent=discard_unsent)
 
 
 class State(StateReader, _DocumentWriter):
@@ -14472,6 +14984,19 @@ class State(StateReader, _DocumentWriter):
             return PreparedChange([cast(Write, dict(write)) for write in change.writes], change.checks, change.result)
 
         return _run_transaction(self._swarm, function, keep, attempts)
+
+    def send_stored(self, folder: str | os.PathLike[str]) -> list[StoreReport]:
+        """Sends the edits that closed copies have left in their stores, and returns a report for each store.
+
+        It opens, flushes and closes each store of this agent and swarm in `folder`, at any depth, in the order of their
+        paths. It skips a store that is in use, and needs no hub for one without unsent edits. If the hub is down, it
+        waits once for the client's `patience`, and reports the stores with edits as failed. A copy that this process
+        opens meanwhile takes its store over.
+
+        Raises:
+            StoreError: The folder cannot be searched. A folder that does not exist has no stores.
+        """
+        return _send_stored(self._swarm.hub, self._swarm.name, self.agent, folder)
 
     def _create(self, key: str, kind: _CopyKind, initial: JSON) -> None:
         """Stores the initial value of a copy, unless the key exists."""

@@ -41,6 +41,14 @@ class SharedTests(unittest.TestCase):
     def test_copy_stores(self) -> None:
         self.check("test_copy_stores")
 
+    @pytest.mark.essential
+    def test_store_folders(self) -> None:
+        self.check("test_store_folders")
+
+    @pytest.mark.real_time
+    def test_store_handovers(self) -> None:
+        self.check("test_store_handovers")
+
     @pytest.mark.real_time
     def test_token_functions(self) -> None:
         self.check("test_token_functions")

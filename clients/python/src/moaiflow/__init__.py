@@ -33,7 +33,7 @@ from ._async.transaction import AsyncTransaction
 from ._async.work import AsyncWork
 from ._changes import PendingChange, PreparedChange
 from ._copy_changes import CopyChange
-from ._copy_status import CopyStatus, RefusedEdit, UnsentEdits
+from ._copy_status import CopyStatus, RefusedEdit, StoreReport, UnsentEdits
 from ._documents import DocumentWrite, Edit, Merged
 from ._drafts import Draft
 from ._edit_outcomes import EditOutcome
@@ -74,16 +74,16 @@ __all__ = [
     "CopyStatus", "Discarded", "DocumentWrite", "Draft", "Edit", "EditOutcome", "EditRejected", "Hub", "HubError",
     "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader", "MergeConflict", "MergeRule", "Merged",
     "NotTheHub", "PendingChange", "PolicyReport", "PreparedChange", "Reading", "RefusedEdit", "Resolution",
-    "SchemaViolation", "State", "StateReader", "StateVersion", "StoreError", "Swarm", "SynchronizedCopy", "TaskExpired",
-    "TaskFailure", "TaskNotCompleted", "Transaction", "Unreachable", "UnsentEdits", "WaitEnded", "Work", "Written",
-    "ballot", "policy_for",
+    "SchemaViolation", "State", "StateReader", "StateVersion", "StoreError", "StoreReport", "Swarm", "SynchronizedCopy",
+    "TaskExpired", "TaskFailure", "TaskNotCompleted", "Transaction", "Unreachable", "UnsentEdits", "WaitEnded", "Work",
+    "Written", "ballot", "policy_for",
 ]
 
 # Tracebacks and pickles use the public names, as they do with the single file.
 for _class in (
     Answer, Batch, Change, CopyChange, CopyStatus, Discarded, EditRejected, HubError, InvalidDocument, Lease, LeaseLost,
     MergeConflict, MergeRule, Merged, NotTheHub, PendingChange, PolicyReport, PreparedChange, Reading, RefusedEdit,
-    Resolution, SchemaViolation, StateVersion, StoreError, TaskExpired, TaskFailure, TaskNotCompleted, Unreachable,
-    UnsentEdits, WaitEnded, Written,
+    Resolution, SchemaViolation, StateVersion, StoreError, StoreReport, TaskExpired, TaskFailure, TaskNotCompleted,
+    Unreachable, UnsentEdits, WaitEnded, Written,
 ):
     _class.__module__ = __name__

@@ -34,6 +34,8 @@ class _CopyRoster:
         self._to_suspend: dict[str, _LiveCopy] = {}
         # The IDs that the hub has not suspended. With hubs up to 0.6.0, only a new stream gets rid of them.
         self._stray_ids: set[str] = set()
+        # The IDs that stored copies have left on this stream with pending edits, and so come back with their stores.
+        self._unfinished_ids: set[str] = set()
         # The time at which each copy that pauses within a run gets its turn.
         self._paused: dict[_LiveCopy, float] = {}
         # The IDs of the copies that confirm each sync request.
@@ -58,6 +60,10 @@ class _CopyRoster:
     @property
     def is_all_open(self) -> bool:
         return all(copy.state.is_open for copy in reversed(self.copies.values()))
+
+    def needs_new_stream(self, copy: _LiveCopy) -> bool:
+        """Whether the stream may still bring updates for an earlier opening, which the copy would take for its own."""
+        return copy.id in self._unfinished_ids
 
     def add(self, copy: _LiveCopy) -> None:
         if copy.id in self.copies:
@@ -89,6 +95,8 @@ class _CopyRoster:
             self._to_close[copy] = None
         else:
             self._to_suspend[copy.id] = copy
+            if copy.state.edits.pending:
+                self._unfinished_ids.add(copy.id)
 
     def release(self, copies: Iterable[_LiveCopy] | None = None) -> None:
         """Stops telling the hub that these copies, or all removed copies, have closed."""
@@ -135,6 +143,7 @@ class _CopyRoster:
         self.stream = None
         for due in (self._to_open, self._turns, self._paused, self._to_confirm, self._deadlines, self._stray_ids):
             due.clear()
+        self._unfinished_ids.clear()
         # A read-only copy ends with its stream.
         self.release([copy for copy in self._to_close if copy.is_read_only])
         self._end_suspensions(list(self._to_suspend))

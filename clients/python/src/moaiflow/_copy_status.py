@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import Path
+from typing import Literal
 
 from ._models import JSON
+from ._operations import _CopyKind
 from .types import Operation
 
 
@@ -44,6 +47,22 @@ class RefusedEdit:
     # As in `EditRejected`.
     patch: list[dict[str, JSON]]
     operations: list[Operation]
+
+
+@dataclass(frozen=True)
+class StoreReport:
+    """What `send_stored` has done with one store."""
+
+    folder: Path
+    # With these and `folder`, you can open the store's copy. They are None if the store is too damaged to tell.
+    key: str | None
+    type: _CopyKind | None
+    # "sent": no edit is left. "refused": only `refused_edits` are left. "in_use": another copy has the store, and sends
+    # its edits. "failed": see `error`. The store keeps the edits that were not sent.
+    status: Literal["sent", "refused", "in_use", "failed"]
+    # All rejections that the store keeps, including those of earlier openings.
+    refused_edits: list[RefusedEdit]
+    error: Exception | None
 
 
 class _StatusQueue:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from ._errors import StoreError, _log
 from ._models import JSON
@@ -12,6 +13,16 @@ from ._patches import _PatchMisfit
 from ._retry import _Backoff
 from ._store_file import _StoreFile
 from ._store_records import _StoreRecorder
+
+
+@contextlib.contextmanager
+def _replaying(file: _StoreFile) -> Iterator[None]:
+    """Reports records that have valid checksums, but cannot be replayed."""
+    try:
+        yield
+    except (_PatchMisfit, AttributeError, LookupError, RecursionError, TypeError, ValueError) as error:
+        problem = f"has records that do not fit together ({error!r}); restore a backup, or use another folder"
+        raise file.error("store_damaged", problem) from error
 
 
 class _CopyStore:
@@ -38,6 +49,11 @@ class _CopyStore:
 
     def start(self, initial: JSON, report: Callable[[], None]) -> None:
         """Loads the copy, and saves it from then on. It calls `report` with the lock after each step."""
+        def report_wanted() -> None:
+            with self._lock:
+                report()
+
+        self.file.lock.on_wanted = report_wanted
         self._thread = threading.Thread(
             target=self._run, args=(initial, report), name="moaiflow-copy-store", daemon=True)
         self._thread.start()
@@ -59,6 +75,7 @@ class _CopyStore:
     def close(self, timeout: float) -> None:
         """Saves once more and unlocks the store, which continues in the background after `timeout` seconds."""
         self._is_closing = True
+        self.file.lock.cancel()
         self._wakeup.set()
         if self._thread is not None and not self.is_closed:
             self._thread.join(timeout)
@@ -81,11 +98,8 @@ class _CopyStore:
     def _load(self, initial: JSON) -> None:
         records = self.file.open()
         now = time.monotonic()
-        try:
+        with _replaying(self.file):
             self.recorder.restore(records, initial, now, time.time() - now)
-        except (_PatchMisfit, AttributeError, LookupError, RecursionError, TypeError, ValueError) as error:
-            problem = f"has records that do not fit together ({error!r}); restore a backup, or use another folder"
-            raise self.file.error("store_damaged", problem) from error
 
     def _save_until_closed(self, report: Callable[[], None]) -> None:
         backoff = _Backoff(0)

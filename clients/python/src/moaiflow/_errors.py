@@ -161,11 +161,11 @@ class _EditTooLarge(EditRejected, ValueError):
 
 
 class StoreError(_PrintableError):
-    """The store of a synchronized copy cannot be opened or saved."""
+    """The store of a synchronized copy cannot be opened, saved or removed."""
 
     def __init__(self, code: str, detail: str) -> None:
         super().__init__(code, detail)
-        # One of store_locked, store_mismatch, store_too_new, store_damaged and store_failed.
+        # One of store_locked, store_mismatch, store_too_new, store_damaged, store_failed and store_unsent.
         self.code = code
         self.detail = detail
 

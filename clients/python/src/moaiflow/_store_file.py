@@ -5,19 +5,27 @@ from __future__ import annotations
 import contextlib
 import functools
 import hashlib
-import io
 import json
 import os
+import re
 import sys
-import weakref
 import zlib
+from collections.abc import Iterator
 from pathlib import Path
 
 from ._encoding import _encode_json
 from ._errors import StoreError
 from ._models import JSON
+from ._store_lock import _LockOutcome, _StoreLock
 
 _STORE_VERSION = 1
+_STORE_LOG = "python-copy.log"
+_STORE_LOCK = "python-copy.lock"
+# What a kill during a rewrite leaves behind.
+_STORE_DRAFTS = re.compile(r"(python-copy|damaged-[0-9a-f]{8})\.new")
+_DAMAGED_LOGS = re.compile(r"damaged-[0-9a-f]{8}\.log")
+# How often an opening starts again because the store was removed meanwhile.
+_MAX_LOCK_ATTEMPTS = 10
 # The bytes that may follow even a small first record. Fewer mean more rewrites, and more mean a slower opening.
 _MIN_LOG_BYTES = 1 << 20
 _CHECKSUM_FORMAT = b"%08x "
@@ -25,15 +33,19 @@ _CHECKSUM_BYTES = len(_CHECKSUM_FORMAT % 0)
 
 
 class _StoreFile:
-    """Its methods block, and one thread uses it at a time."""
+    """Its methods block, and one thread uses it at a time.
 
-    def __init__(self, folder: str | os.PathLike[str], owner: dict[str, JSON]) -> None:
-        if not os.fspath(folder):
-            raise ValueError("the store cannot be empty; name a folder")
-        self.folder = Path(folder).expanduser().absolute()
-        self._path = self.folder / "python-copy.log"
-        self._owner = owner
-        self._lock: io.FileIO | None = None
+    `owner` is None if the log does not name one. A user that `is_brief` only sends or removes an existing store.
+    """
+
+    def __init__(
+        self, folder: str | os.PathLike[str], owner: dict[str, JSON] | None, *, is_brief: bool = False
+    ) -> None:
+        self.folder = _store_folder(folder)
+        self.owner = owner
+        self.is_brief = is_brief
+        self.lock = _StoreLock(self.folder / _STORE_LOCK, is_brief=is_brief)
+        self._path = self.folder / _STORE_LOG
         # Each checksum starts from the previous one, so a missing or repeated record is damage too.
         self._checksum = 0
         self._size = 0
@@ -43,25 +55,86 @@ class _StoreFile:
     def needs_rewrite(self) -> bool:
         return not self._size or self._size - self._first_size > max(self._first_size, _MIN_LOG_BYTES)
 
+    @property
+    def has_log(self) -> bool:
+        return os.path.isfile(self._path)
+
     def open(self) -> list[dict[str, JSON]]:
         """Locks the store, and returns its records. The caller must call `close`, also after StoreError."""
-        try:
-            _create_folder(self.folder)
-            self._take_lock()
-            return self._read() if self._path.exists() else []
-        except OSError as error:
-            raise self.error("store_failed", f"cannot be opened ({error}); check the folder and its disk") from error
+        with self._reporting("opened"):
+            if self.take_lock() and self._path.exists():
+                return self._read_and_repair()
+        if self.is_brief:
+            raise self.error("store_failed", "was removed before its edits were sent")
+        return []
+
+    def take_lock(self) -> bool:
+        """Returns False if the user is brief and the folder is gone. The caller must call `close` in any case."""
+        with self._reporting("opened"):
+            for _ in range(_MAX_LOCK_ATTEMPTS):
+                if not self.is_brief:
+                    _create_folder(self.folder)
+                elif not self.folder.is_dir():
+                    return False
+                outcome = self.lock.acquire()
+                if outcome is _LockOutcome.TAKEN:
+                    return True
+                if outcome is _LockOutcome.IN_USE:
+                    break
+                self.lock.release()
+        raise self.error("store_locked", "is in use; close the other copy, or use another folder")
 
     def close(self) -> None:
-        if self._lock is not None:
-            import fcntl
-
-            # A child that has just been forked may still have the file open.
-            with self._lock, contextlib.suppress(OSError):
-                fcntl.flock(self._lock, fcntl.LOCK_UN)
+        self.lock.release()
 
     def error(self, code: str, problem: str) -> StoreError:
-        return StoreError(code, f"the store of {self._owner['key']} in {self.folder} {problem}")
+        name = "the store" if self.owner is None else f"the store of {self.owner['key']}"
+        return StoreError(code, f"{name} in {self.folder} {problem}")
+
+    @contextlib.contextmanager
+    def _reporting(self, action: str) -> Iterator[None]:
+        try:
+            yield
+        except OSError as error:
+            raise self.error("store_failed", f"cannot be {action} ({error}); check the folder and its disk") from error
+
+    def read_owner(self) -> dict[str, JSON] | None:
+        """The owner that the log names, if it is readable. It needs no lock, because a rewrite is atomic."""
+        if not self.has_log:
+            return None
+        with self._reporting("read"), contextlib.suppress(FileNotFoundError), open(self._path, "rb") as file:
+            self._checksum = 0
+            header = self._parse(file.readline().removesuffix(b"\n")) or {}
+            owner = header.get("owner")
+            if isinstance(owner, dict) and owner.keys() >= {"swarm", "agent", "key", "kind"}:
+                return owner
+        return None
+
+    def read(self) -> list[dict[str, JSON]]:
+        """Returns the records of a locked store. Unlike `open`, it changes nothing, also if the log is damaged."""
+        with self._reporting("read"):
+            if not self.has_log:
+                return []
+            records, is_intact = self._parse_log(self._path.read_bytes())
+        if not is_intact:
+            raise self.error("store_damaged", "is damaged, so edits may be missing")
+        return records
+
+    def damaged_logs(self) -> list[Path]:
+        """The logs that earlier openings have set aside."""
+        with self._reporting("read"):
+            return self._files(_DAMAGED_LOGS)
+
+    def remove(self) -> None:
+        """Deletes the files of a locked store. The log goes late, so that an interrupted removal keeps the owner."""
+        with self._reporting("removed"):
+            for path in [*self._files(_STORE_DRAFTS), *self._files(_DAMAGED_LOGS), self._path]:
+                path.unlink(missing_ok=True)
+            _sync_path(self.folder)
+            (self.folder / _STORE_LOCK).unlink()
+
+    def _files(self, names: re.Pattern[str]) -> list[Path]:
+        return sorted(path for path in self.folder.iterdir() if names.fullmatch(path.name) and path.is_file())
 
     def append(self, record: dict[str, JSON]) -> None:
         size = self._size
@@ -78,7 +151,7 @@ class _StoreFile:
     def rewrite(self, record: dict[str, JSON]) -> None:
         self._size = 0
         self._checksum = 0
-        line = self._line({"version": _STORE_VERSION, "owner": self._owner} | record)
+        line = self._line({"version": _STORE_VERSION, "owner": self.owner} | record)
         _replace_file(self._path, line)
         self._size = len(line)
         self._first_size = len(line)
@@ -88,18 +161,10 @@ class _StoreFile:
         self._checksum = zlib.crc32(body, self._checksum)
         return _CHECKSUM_FORMAT % self._checksum + body + b"\n"
 
-    def _take_lock(self) -> None:
-        import fcntl  # The rest of the client also works on systems without it.
-
-        self._lock = io.FileIO(self.folder / "python-copy.lock", "a")
-        _store_locks().add(self._lock)
-        try:
-            fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            raise self.error("store_locked", "is in use; close the other copy, or use another folder") from None
-
-    def _read(self) -> list[dict[str, JSON]]:
-        content = self._path.read_bytes()
+    def _parse_log(self, content: bytes) -> tuple[list[dict[str, JSON]], bool]:
+        """The readable records, and whether the log is intact."""
+        self._checksum = 0
+        self._size = 0
         *lines, tail = content.split(b"\n")
         records: list[dict[str, JSON]] = []
         for line in lines:
@@ -111,7 +176,12 @@ class _StoreFile:
             records.append(record)
             self._size += len(line) + 1
         # A kill can cut the last record short, but cannot put another byte in place of its line break.
-        if records and len(records) == len(lines) and self._parse(tail[:-1]) is None:
+        return records, bool(records) and len(records) == len(lines) and self._parse(tail[:-1]) is None
+
+    def _read_and_repair(self) -> list[dict[str, JSON]]:
+        content = self._path.read_bytes()
+        records, is_intact = self._parse_log(content)
+        if is_intact:
             self._drop_unread()
             return records
         aside = self.folder / f"damaged-{hashlib.sha256(content).hexdigest()[:8]}.log"
@@ -134,7 +204,7 @@ class _StoreFile:
         if (version := record.get("version")) != _STORE_VERSION:
             raise self.error(
                 "store_too_new", f"has version {version}, but this client reads {_STORE_VERSION}; upgrade moaiflow")
-        if (owner := record.get("owner")) != self._owner:
+        if (owner := record.get("owner")) != self.owner:
             raise self.error("store_mismatch", f"belongs to another copy, {owner}; give each copy its own folder")
 
     def _drop_unread(self) -> None:
@@ -147,17 +217,10 @@ class _StoreFile:
         _sync_path(self.folder)
 
 
-@functools.cache
-def _store_locks() -> weakref.WeakSet[io.FileIO]:
-    """A forked child closes these files, so that it does not keep its parent's stores locked."""
-    locks: weakref.WeakSet[io.FileIO] = weakref.WeakSet()
-
-    def close_all() -> None:
-        for lock in locks:
-            lock.close()
-
-    os.register_at_fork(after_in_child=close_all)
-    return locks
+def _store_folder(folder: str | os.PathLike[str]) -> Path:
+    if not os.fspath(folder):
+        raise ValueError("the store cannot be empty; name a folder")
+    return Path(folder).expanduser().absolute()
 
 
 def _create_folder(folder: Path) -> None:

@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from .._errors import HubError, StoreError, Unreachable, _is_transient
+from .._store_file import _StoreFile
 from .._waits import _EXIT_TIMEOUT
 from .copy_callbacks import _AsyncDispatcher
 from .copy_link import _AsyncCopyLink
@@ -66,6 +67,11 @@ class _AsyncCopyRegistry:
                 self._cancel_exit_handler()
                 self._cancel_exit_handler = None
 
+    def open_stores(self) -> dict[_AsyncCopyLifecycle, _StoreFile]:
+        """The store of each copy that is not closing."""
+        with self.lock:
+            return {copy: copy._store.file for copy in self._copies if copy._store and not copy._is_closing}
+
     async def close_all(self) -> None:
         await _close_copies(list(self._copies))
 
@@ -86,6 +92,8 @@ async def _close_copies(copies: Sequence[_AsyncCopyLifecycle]) -> None:
     is_slow = False
     is_down = False
     try:
+        for copy in copies:
+            copy._offer_store()
         for copy in copies:
             # If the hub has all edits of a copy, an outage is neither worth a long wait nor an error.
             has_edits = copy._stop_editing()

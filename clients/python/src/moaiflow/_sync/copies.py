@@ -54,8 +54,6 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
             raise ValueError(f"the type must be document, counter, set, map or register, or a model, not {type!r}")
         if not isinstance(key, str):
             raise TypeError(f"a key must be a string, not {key!r}")
-        if client._consistency.level == "stale":
-            raise ValueError('a stale read could hide a copy\'s own edits; use a client with consistency="session"')
         # A request that cannot be encoded would stop the client's other copies.
         _encode_json([agent, key])
         super().__init__(client, swarm, _LiveCopy(agent, key, kind, is_read_only=read_only), store)
@@ -294,7 +292,8 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
         """Flushes and stops the copy. Raises if edits were rejected or could not be delivered.
 
         A copy with a store flushes only while it is connected, and keeps undelivered edits for its next opening. It
-        raises `StoreError` if it cannot save them.
+        raises `StoreError` if it cannot save them. If this process opens the store again meanwhile, the new copy takes
+        over the undelivered edits.
         """
         if os.getpid() == self._process and not self._has_stopped:
             _close_copies([self])

@@ -31,8 +31,12 @@ _DISK_TIMEOUT = 60.0
 
 class _CopyLifecycle:
     def __init__(
-        self, client: _StreamingClient, swarm: str, live: _LiveCopy, folder: str | os.PathLike[str] | None
+        self, client: _StreamingClient, swarm: str, live: _LiveCopy, folder: str | os.PathLike[str] | None, *,
+        is_brief: bool = False,
     ) -> None:
+        """A copy that `is_brief` only sends the edits of an existing store, until another copy wants that store."""
+        if client._consistency.level == "stale":
+            raise ValueError('a stale read could hide a copy\'s own edits; use a client with consistency="session"')
         self.key = live.key
         self._client = client
         self._swarm = swarm
@@ -45,7 +49,8 @@ class _CopyLifecycle:
         self._lock = self._registry.lock
         if folder is not None:
             agent = None if live.is_read_only else live.agent
-            file = _StoreFile(folder, {"swarm": swarm, "agent": agent, "key": live.key, "kind": self._edits.kind})
+            owner = {"swarm": swarm, "agent": agent, "key": live.key, "kind": self._edits.kind}
+            file = _StoreFile(folder, owner, is_brief=is_brief)
             live.store = _CopyStore(file, _StoreRecorder(live.state, live.own_id), self._lock)
         self._store = live.store
 
@@ -76,6 +81,8 @@ class _CopyLifecycle:
             finally:
                 self._abandon()
             raise
+        if self._store is not None:
+            self._store.file.lock.note_open()
 
     def _wait_for_first_attempt(self) -> None:
         live = self._live
@@ -84,7 +91,7 @@ class _CopyLifecycle:
             return live.has_ended or not live.is_new
 
         def has_tried() -> bool:
-            return has_outcome() or live.connection_error is not None
+            return has_outcome() or live.connection_error is not None or self._is_store_wanted
 
         if self._store is not None:
             self._wait_until(has_tried, _STORED_OPEN_TIMEOUT)
@@ -113,6 +120,7 @@ class _CopyLifecycle:
             self._is_closing = True
             self._has_stopped = True
             self._link.remove(self._live)
+        self._offer_store()
         if self._store is None and (count := len(self._edits.pending)):
             _log.error("the copy of %s has closed with %d edits that may not have reached the hub", self.key, count)
 
@@ -156,6 +164,15 @@ class _CopyLifecycle:
             store.close(_EXIT_TIMEOUT)
             raise
 
+    def _offer_store(self) -> None:
+        """Lets other openings in this process wait for the store."""
+        if self._store is not None:
+            self._store.file.lock.note_closing()
+
+    @property
+    def _is_store_wanted(self) -> bool:
+        return self._store is not None and self._store.file.lock.is_wanted
+
     def _save(self) -> None:
         if (store := self._store) is not None:
             changes = store.save_now()
@@ -197,13 +214,15 @@ class _CopyLifecycle:
     def _synchronize(self, patience: float, *, may_stay_offline: bool = False) -> None:
         if self._live.is_read_only:
             return
+        may_hand_over = may_stay_offline or (self._store is not None and self._store.file.is_brief)
         with self._lock:
             flush = self._live.state.begin_flush()
             decided = self._edits.decided
             self._link.schedule(self._live)
 
         def is_over() -> bool:
-            return flush.is_complete or (may_stay_offline and not self._live.is_connected)
+            is_offline = may_stay_offline and not self._live.is_connected
+            return flush.is_complete or is_offline or (may_hand_over and self._is_store_wanted)
 
         def has_progress() -> bool:
             has_failed = self._live.has_ended or self._save_error is not None

@@ -76,6 +76,8 @@ class _CopyLink:
 
     def add(self, copy: _LiveCopy) -> None:
         with self._lock:
+            if self._roster.needs_new_stream(copy):
+                self._stream_waits.end()
             self._roster.add(copy)
             self._send_now()
 

@@ -10,6 +10,7 @@ from collections.abc import Generator, Callable, Collection, Sequence
 from typing import TYPE_CHECKING, Literal, cast, overload
 
 from .._changes import PreparedChange, _Check
+from .._copy_status import StoreReport
 from .._drafts import _Sealer, _Value
 from .._encoding import _encode_json, _idempotency_key, _quote, _without_none
 from .._errors import HubError
@@ -37,6 +38,7 @@ from ..types import (
 from .client import _PAGE_SIZE
 from .copies import SynchronizedCopy
 from .documents import _ConflictReader, _DocumentWriter
+from .stores import _clear_stores, _send_stored
 from .transaction import _DEFAULT_ATTEMPTS, Transaction, _Returned, _run_transaction
 
 if TYPE_CHECKING:
@@ -231,7 +233,8 @@ class StateReader(_ConflictReader):
 
         With `store`, the copy keeps its value and its edits in that folder, which belongs to this copy alone. It then
         opens and takes edits without a hub, and this call waits at most 2 s for the current value. It raises
-        `StoreError` if the store is locked, damaged or another copy's.
+        `StoreError` if the store is locked, damaged or another copy's. If this process is closing the store, the call
+        waits up to 30 s for it, and continues with its edits.
         """
         swarm = self._swarm
         agent = self.agent if isinstance(self, State) else None
@@ -255,6 +258,22 @@ class StateReader(_ConflictReader):
                 _encode_json(first_value)
         copy._open(first_value)
         return copy
+
+    def clear_stores(self, folder: str | os.PathLike[str], discard_unsent: bool = False) -> None:
+        """Closes this client's copies that have their stores in `folder`, and removes the stores, as for a logout.
+
+        It covers the stores of this agent and the read-only stores, both of this swarm, at any depth. It leaves all
+        other stores and files, and does not follow symbolic links. Refused edits are removed with their stores. Call
+        `send_stored` first to deliver the edits of closed copies.
+
+        Raises:
+            StoreError: With the code `store_unsent`, a store has unsent edits. With `store_damaged` or `store_too_new`,
+                it may have some. Pass `discard_unsent` to remove it anyway. With `store_locked`, another client or
+                process has a store open. The copies are then closed, but nothing is removed.
+            EditRejected: Closing a copy has reported a rejection, and `discard_unsent` is false. Nothing is removed.
+        """
+        agent = self.agent if isinstance(self, State) else None
+        _clear_stores(self._swarm.hub, self._swarm.name, agent, folder, discard_unsent=discard_unsent)
 
 
 class State(StateReader, _DocumentWriter):
@@ -407,6 +426,19 @@ class State(StateReader, _DocumentWriter):
             return PreparedChange([cast(Write, dict(write)) for write in change.writes], change.checks, change.result)
 
         return _run_transaction(self._swarm, function, keep, attempts)
+
+    def send_stored(self, folder: str | os.PathLike[str]) -> list[StoreReport]:
+        """Sends the edits that closed copies have left in their stores, and returns a report for each store.
+
+        It opens, flushes and closes each store of this agent and swarm in `folder`, at any depth, in the order of their
+        paths. It skips a store that is in use, and needs no hub for one without unsent edits. If the hub is down, it
+        waits once for the client's `patience`, and reports the stores with edits as failed. A copy that this process
+        opens meanwhile takes its store over.
+
+        Raises:
+            StoreError: The folder cannot be searched. A folder that does not exist has no stores.
+        """
+        return _send_stored(self._swarm.hub, self._swarm.name, self.agent, folder)
 
     def _create(self, key: str, kind: _CopyKind, initial: JSON) -> None:
         """Stores the initial value of a copy, unless the key exists."""

@@ -1,0 +1,109 @@
+# Generated from _async/stores.py by Tools/generate-python. Do not edit.
+"""Sends and clears the stores in a folder."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import os
+from collections.abc import Iterable
+from typing import Literal
+
+from .._copy_status import RefusedEdit, StoreReport
+from .._errors import EditRejected, HubError, StoreError, Unreachable, _is_transient
+from .._frozen import _ABSENT
+from .._live_copy import _LiveCopy
+from .._models import JSON
+from .._store_file import _store_folder, _StoreFile
+from .._store_folders import _inspect_store, _remove_stores, _StoreScope
+from .copy_lifecycle import _CopyLifecycle
+from .copy_registry import _CopyRegistry, _close_copies
+from .streams import _StreamingClient
+
+
+def _send_stored(
+    client: _StreamingClient, swarm: str, agent: str, folder: str | os.PathLike[str]
+) -> list[StoreReport]:
+    scope = _StoreScope(_store_folder(folder), swarm, frozenset([agent]))
+    sender = _StoreSender(client)
+    reports = [sender.send(file) for file in client._runtime.run_blocking(scope.find)]
+    return [report for report in reports if report is not None]
+
+
+def _clear_stores(
+    client: _StreamingClient, swarm: str, agent: str | None, folder: str | os.PathLike[str], *,
+    discard_unsent: bool,
+) -> None:
+    scope = _StoreScope(_store_folder(folder), swarm, frozenset([agent, None]))
+    stores = _CopyRegistry.of(client).open_stores()
+    copies = client._runtime.run_blocking(lambda: [copy for copy, file in stores.items() if scope.covers(file)])
+    with contextlib.suppress(EditRejected, StoreError) if discard_unsent else contextlib.nullcontext():
+        _close_copies(copies)
+    client._runtime.run_blocking(functools.partial(_remove_stores, scope, discard_unsent=discard_unsent))
+
+
+class _StoreSender:
+    """Sends one store at a time, and waits only once for a hub that is down."""
+
+    def __init__(self, client: _StreamingClient) -> None:
+        self._client = client
+        # The error that would also keep all further stores from being sent.
+        self._outage: Exception | None = None
+
+    def send(self, file: _StoreFile) -> StoreReport | None:
+        """Returns None for a folder that has no owner and no edits."""
+        try:
+            stored = self._client._runtime.run_blocking(functools.partial(_inspect_store, file))
+        except StoreError as error:
+            if error.code != "store_damaged" or file.owner is None:
+                return _store_report(file, [], error)
+            # The opening sets the damage aside, so that the next call can send the readable edits.
+            return self._deliver(file, file.owner)
+        if file.owner is None:
+            return None
+        if stored.edits and self._outage is None:
+            return self._deliver(file, file.owner)
+        return _store_report(file, stored.refused.values(), self._outage if stored.edits else None)
+
+    def _deliver(self, file: _StoreFile, owner: dict[str, JSON]) -> StoreReport:
+        live = _LiveCopy(owner["agent"], owner["key"], owner["kind"])
+        copy = _CopyLifecycle(self._client, owner["swarm"], live, file.folder, is_brief=True)
+        failure: Exception | None = None
+        try:
+            copy._open(_ABSENT)
+            self._flush_and_close(copy)
+        except (HubError, StoreError, Unreachable) as error:
+            failure = error
+        except RuntimeError as error:
+            # The program has closed the copy, with its client or by clearing the stores.
+            failure = self._outage = error
+        if failure is None and copy._edits.pending:
+            failure = file.error("store_locked", "was taken over by another copy")
+        return _store_report(file, live.store.recorder.refused.values() if live.store else [], failure)
+
+    def _flush_and_close(self, copy: _CopyLifecycle) -> None:
+        try:
+            copy._synchronize(copy._patience)
+        except (HubError, Unreachable) as error:
+            # A swarm that has no room for one store's edits may take those of another.
+            if _is_transient(error) and copy._live.shortage is None:
+                self._outage = error
+            # The hub may have become unreachable after the last outcome.
+            if copy._edits.pending:
+                raise
+        finally:
+            # A copy that has stopped does not flush again.
+            copy._stop()
+            with contextlib.suppress(EditRejected):  # The store keeps the rejections.
+                _close_copies([copy])
+
+
+def _store_report(file: _StoreFile, refused: Iterable[RefusedEdit], error: Exception | None) -> StoreReport:
+    refused_edits = list(refused)
+    status: Literal["sent", "refused", "in_use", "failed"] = "refused" if refused_edits else "sent"
+    if isinstance(error, StoreError) and error.code == "store_locked":
+        status, error = "in_use", None
+    elif error is not None:
+        status = "failed"
+    owner = file.owner or {}
+    return StoreReport(file.folder, owner.get("key"), owner.get("kind"), status, refused_edits, error)
