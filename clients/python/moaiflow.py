@@ -6568,7 +6568,7 @@ def _store_locks() -> weakref.WeakSet[io.FileIO]:
 _STORE_VERSION = 1
 _STORE_LOG = "python-copy.log"
 _STORE_LOCK = "python-copy.lock"
-# What a kill during a rewrite leaves behind.
+# The temporary files that remain if the process is killed during a rewrite.
 _STORE_DRAFTS = re.compile(r"(python-copy|damaged-[0-9a-f]{8})\.new")
 _DAMAGED_LOGS = re.compile(r"damaged-[0-9a-f]{8}\.log")
 # How often an opening starts again because the store was removed meanwhile.
@@ -13527,7 +13527,7 @@ def _has_lock_file(folder: Path) -> bool:
 
 @contextlib.contextmanager
 def _locking(file: _StoreFile) -> Iterator[bool]:
-    """Yields whether the store is still the one that was found."""
+    """Yields False if the store has been removed, or replaced by that of another owner."""
     with contextlib.closing(file):
         yield file.take_lock() and (not file.has_log or file.read_owner() == file.owner)
 

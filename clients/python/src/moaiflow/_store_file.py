@@ -21,7 +21,7 @@ from ._store_lock import _LockOutcome, _StoreLock
 _STORE_VERSION = 1
 _STORE_LOG = "python-copy.log"
 _STORE_LOCK = "python-copy.lock"
-# What a kill during a rewrite leaves behind.
+# The temporary files that remain if the process is killed during a rewrite.
 _STORE_DRAFTS = re.compile(r"(python-copy|damaged-[0-9a-f]{8})\.new")
 _DAMAGED_LOGS = re.compile(r"damaged-[0-9a-f]{8}\.log")
 # How often an opening starts again because the store was removed meanwhile.

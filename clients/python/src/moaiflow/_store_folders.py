@@ -67,7 +67,7 @@ def _has_lock_file(folder: Path) -> bool:
 
 @contextlib.contextmanager
 def _locking(file: _StoreFile) -> Iterator[bool]:
-    """Yields whether the store is still the one that was found."""
+    """Yields False if the store has been removed, or replaced by that of another owner."""
     with contextlib.closing(file):
         yield file.take_lock() and (not file.has_log or file.read_owner() == file.owner)
 
