@@ -7008,7 +7008,7 @@ class StoreReport:
     type: _CopyKind | None
     # "sent": no edit is left. "refused": only `refused_edits` are left. "in_use": another copy has the store, and sends
     # its edits. "failed": see `error`. The store keeps the edits that were not sent.
-    status: Literal["sent", "refused", "in_use", "failed"]
+    outcome: Literal["sent", "refused", "in_use", "failed"]
     # All rejections that the store keeps, including those of earlier openings.
     refused_edits: list[RefusedEdit]
     error: Exception | None
@@ -13676,13 +13676,13 @@ class _StoreSender:
 
 def _store_report(file: _StoreFile, refused: Iterable[RefusedEdit], error: Exception | None) -> StoreReport:
     refused_edits = list(refused)
-    status: Literal["sent", "refused", "in_use", "failed"] = "refused" if refused_edits else "sent"
+    outcome: Literal["sent", "refused", "in_use", "failed"] = "refused" if refused_edits else "sent"
     if isinstance(error, StoreError) and error.code == "store_locked":
-        status, error = "in_use", None
+        outcome, error = "in_use", None
     elif error is not None:
-        status = "failed"
+        outcome = "failed"
     owner = file.owner or {}
-    return StoreReport(file.folder, owner.get("key"), owner.get("kind"), status, refused_edits, error)
+    return StoreReport(file.folder, owner.get("key"), owner.get("kind"), outcome, refused_edits, error)
 
 
 # _call_log.py: Decides whether the calls of one run of a transaction allow its commit. It has no I/O.

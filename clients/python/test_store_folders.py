@@ -43,7 +43,7 @@ class FolderTests(SharedHubTests):
         self.open(self.alice, key, **options).close()
 
     def send(self, member=None) -> list[tuple[str | None, str]]:
-        return [(report.key, report.status) for report in (member or self.alice).state.send_stored(self.folder)]
+        return [(report.key, report.outcome) for report in (member or self.alice).state.send_stored(self.folder)]
 
     def files(self) -> dict[str, bytes]:
         return {str(path): path.read_bytes() for path in self.folder.rglob("*") if path.is_file()}
@@ -75,7 +75,7 @@ class SendTests(FolderTests):
         self.edit_offline("doc", {"a": 1})
         (report,) = self.alice.state.send_stored(self.folder / "doc")
         self.assertEqual(vars(report), {
-            "folder": self.folder / "doc", "key": "doc", "type": "document", "status": "sent", "refused_edits": [],
+            "folder": self.folder / "doc", "key": "doc", "type": "document", "outcome": "sent", "refused_edits": [],
             "error": None})
         self.assertEqual(self.alice.state.send_stored(self.folder / "missing"), [])
         self.alice.state.clear_stores(self.folder / "missing")
@@ -98,7 +98,7 @@ class SendTests(FolderTests):
         for _ in range(2):
             (report,) = self.alice.state.send_stored(self.folder)
             (refused,) = report.refused_edits
-            self.assertEqual((report.status, refused.code), ("refused", "merge_conflict"))
+            self.assertEqual((report.outcome, refused.code), ("refused", "merge_conflict"))
         with contextlib.closing(self.alice.state.copy(report.key, report.type, store=report.folder)) as copy:
             copy.discard_refused(refused.id)
         self.assertEqual(self.send(), [("doc", "sent")])
@@ -116,10 +116,10 @@ class SendTests(FolderTests):
         for key in "abc":
             self.edit_offline(key, {"a": 1})
         *failed, fetched = self.offline.swarm().join("alice").state.send_stored(self.folder)
-        self.assertEqual([report.status for report in (*failed, fetched)], ["failed"] * 3 + ["sent"])
+        self.assertEqual([report.outcome for report in (*failed, fetched)], ["failed"] * 3 + ["sent"])
         (error,) = {report.error for report in failed}
         self.assertIsInstance(error, Unreachable)
-        self.assertEqual({status for _, status in self.send()}, {"sent"})
+        self.assertEqual({outcome for _, outcome in self.send()}, {"sent"})
         self.assertEqual(list(self.swarm.state.keys()), ["a", "b", "c"])
 
     def test_a_store_that_fails_does_not_hold_back_the_others(self) -> None:

@@ -98,7 +98,7 @@ class HandoverTests(SharedHubTests):
             copy.append_text("/text", "kept")
 
         def send() -> None:
-            self.assertEqual([report.status for report in alice.state.send_stored(self.folder)], ["in_use"])
+            self.assertEqual([report.outcome for report in alice.state.send_stored(self.folder)], ["in_use"])
 
         def open_during_send() -> None:
             eventually(lambda: "moaiflow-copy-store" in [thread.name for thread in threading.enumerate()])

@@ -59,7 +59,7 @@ class StoreReport:
     type: _CopyKind | None
     # "sent": no edit is left. "refused": only `refused_edits` are left. "in_use": another copy has the store, and sends
     # its edits. "failed": see `error`. The store keeps the edits that were not sent.
-    status: Literal["sent", "refused", "in_use", "failed"]
+    outcome: Literal["sent", "refused", "in_use", "failed"]
     # All rejections that the store keeps, including those of earlier openings.
     refused_edits: list[RefusedEdit]
     error: Exception | None

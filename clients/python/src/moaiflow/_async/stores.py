@@ -99,10 +99,10 @@ class _AsyncStoreSender:
 
 def _store_report(file: _StoreFile, refused: Iterable[RefusedEdit], error: Exception | None) -> StoreReport:
     refused_edits = list(refused)
-    status: Literal["sent", "refused", "in_use", "failed"] = "refused" if refused_edits else "sent"
+    outcome: Literal["sent", "refused", "in_use", "failed"] = "refused" if refused_edits else "sent"
     if isinstance(error, StoreError) and error.code == "store_locked":
-        status, error = "in_use", None
+        outcome, error = "in_use", None
     elif error is not None:
-        status = "failed"
+        outcome = "failed"
     owner = file.owner or {}
-    return StoreReport(file.folder, owner.get("key"), owner.get("kind"), status, refused_edits, error)
+    return StoreReport(file.folder, owner.get("key"), owner.get("kind"), outcome, refused_edits, error)
