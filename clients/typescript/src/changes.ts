@@ -1,5 +1,5 @@
 import {Api, PAGE_SIZE} from "./api.js";
-import {hasCode, HubError} from "./errors.js";
+import {hasCode, HubError, mayRecover} from "./errors.js";
 import type {Change, ChangesPage} from "./generated/responses.js";
 import type {ChangeBatch} from "./state.js";
 import {Backoff} from "./transport/backoff.js";
@@ -148,5 +148,5 @@ export class ChangeFeed {
 /** Which of the hub's errors an open stream outlasts. */
 function faultFor(error: HubError): Fault|undefined {
   const isLagging = error.code === "future_revision" || error.problem.field === "/since";
-  return isLagging || error.status >= 500 ? new Fault(error, {isPermanent: isLagging}) : undefined;
+  return isLagging || mayRecover(error) ? new Fault(error, {isPermanent: isLagging}) : undefined;
 }

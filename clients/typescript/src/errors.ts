@@ -5,6 +5,7 @@ import {printable} from "./printable.js";
 const CONCLUSIVE_STATUSES = [409, 412, 422];
 
 const inconclusive = new WeakSet<HubError>();
+const tokenProblems = new WeakSet<Error>();
 /** For an error that belongs to two classes, an instance of the second. */
 const secondInstances = new WeakMap<object, MoaiFlowError>();
 
@@ -186,10 +187,27 @@ export function mayHaveApplied(error: unknown): boolean {
 }
 
 /**
+ * Records that the token function has failed, or that the hub has refused the token that it had just returned.
+ * @internal
+ */
+export function noteTokenProblem(error: Error): void {
+  tokenProblems.add(error);
+}
+
+/**
+ * Whether the request may succeed once the token function returns a valid token.
+ * @internal
+ */
+export function isTokenProblem(error: unknown): boolean {
+  return error instanceof UnreachableError ? isTokenProblem(error.cause) : tokenProblems.has(error as Error);
+}
+
+/**
  * Whether the same request may succeed later. Only the hub can say that a lease or a registration has ended.
  * @internal
  */
 export function mayRecover(error: unknown): boolean {
+  if (isTokenProblem(error)) return true;
   if (error instanceof HubError) return error.status === 408 || error.status === 429 || error.status >= 500;
   return error instanceof UnreachableError || error instanceof NotTheHubError;
 }

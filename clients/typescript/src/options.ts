@@ -1,4 +1,7 @@
-/** Returns a valid token. If it throws or takes longer than `timeoutMs`, that counts as a connection error. */
+/**
+ * Returns a valid token. If it throws or takes longer than `timeoutMs`, that counts as a connection error. If the hub
+ * refuses its new token too, a call rejects with the 401, while open copies, streams and workers keep trying.
+ */
 export type TokenFunction = () => string|PromiseLike<string>;
 
 export interface HubOptions {

@@ -1,6 +1,6 @@
 import {abortable} from "./abort.js";
 import type {Api} from "./api.js";
-import {hasCode, HubError} from "./errors.js";
+import {hasCode, HubError, mayRecover} from "./errors.js";
 import type {Routes} from "./generated/routes.js";
 import {Backoff} from "./transport/backoff.js";
 import type {Endpoint} from "./transport/endpoint.js";
@@ -82,7 +82,7 @@ export class SyncSession {
   /** Pauses before the next attempt, or throws if there should be none. An open session outlasts any downtime. */
   private async recover(error: unknown, endpoint: Endpoint, request: Request): Promise<void> {
     const {transport} = this.api;
-    const fault = this.wasOpen && error instanceof HubError && error.status >= 500 ? new Fault(error) : error;
+    const fault = this.wasOpen && error instanceof HubError && mayRecover(error) ? new Fault(error) : error;
     if (!(fault instanceof Fault)) throw error;
     this.backoff ??= new Backoff(this.wasOpen ? Infinity : transport.patienceMs, this.signal);
     if (fault.isPermanent || !await transport.failOver(endpoint, fault, this.backoff)) {

@@ -1,4 +1,4 @@
-import {abortable, after, onAbort, Scope, sleep} from "./abort.js";
+import {abortable, after, onAbort, Scope} from "./abort.js";
 import {Api, CLEANUP, MAX_WAIT_MS, pathOfLease} from "./api.js";
 import {CompletionWatch, noteCompletion} from "./completion-watch.js";
 import {CompletionQueue, REPORT} from "./completions.js";
@@ -19,6 +19,8 @@ import {HandlerTimeout, TimeLimit} from "./time-limit.js";
 import {runTraced} from "./tracing.js";
 import {runTransaction, unlessEmpty} from "./transactions/transact.js";
 import type {TransactionFunction} from "./transactions/types.js";
+import {Backoff} from "./transport/backoff.js";
+import {outlastTokenProblems} from "./transport/token-retries.js";
 import type {Delivery} from "./transport/transport.js";
 import {guardExit, runGuarded} from "./watchdog/exit-guard.js";
 import {Watchdog} from "./watchdog/watchdog.js";
@@ -104,6 +106,7 @@ export class Worker<Payload> {
     const {signal} = this.stopping;
     const {stopWhenIdle} = this.options;
     let hasReachedHub = false;
+    let outage: Backoff|undefined;
     let waitMs = 0;
     while (true) {
       while (this.freeSlots <= 0) await this.slotFreed();
@@ -123,10 +126,14 @@ export class Worker<Payload> {
         expectsMore ||= busy === 0 && awaitsOwnFiles;
       } catch (error) {
         if (!hasReachedHub || !mayRecover(error)) throw error;
-        this.api.transport.warn(`cannot claim tasks, retrying: ${String(error)}`);
-        await sleep(PAUSE_AFTER_OUTAGE_MS, signal);
+        if (!outage) this.api.transport.warn(`cannot claim tasks, retrying: ${String(error)}`);
+        outage ??= new Backoff(Infinity, signal);
+        await outage.pause(PAUSE_AFTER_OUTAGE_MS);
+        // The outage is over only once a claim has returned, so the next one must not wait for a task.
+        waitMs = 0;
         continue;
       }
+      outage = undefined;
       hasReachedHub = true;
       // A claim that does not wait is cheaper for the hub.
       waitMs = stopWhenIdle || claimed.length > 0 ? 0 : MAX_WAIT_MS;
@@ -251,7 +258,8 @@ export class Worker<Payload> {
         messages: unlessEmpty([...pushed.messages, ...job.messages.splice(0)]),
       };
       // After one conflict another is likely, and each conflict would cost the release of a claimed task.
-      const sent = this.completions.complete(completion, commits++ === 0 ? slot : undefined);
+      const freed = commits++ === 0 ? slot : undefined;
+      const sent = this.deliverOutcome(() => this.completions.complete(completion, freed));
       noteCompletion(token, sent.then(() => true));
       await sent.catch((error: unknown) => {
         if (isLost(error)) controller.abort(error);
@@ -277,7 +285,8 @@ export class Worker<Payload> {
     const writes = unlessEmpty(job.writes);
     const messages = unlessEmpty(job.messages);
     try {
-      await this.completions.complete({token: job.lease.token, result, writes, messages}, slot);
+      await this.deliverOutcome(
+          () => this.completions.complete({token: job.lease.token, result, writes, messages}, slot));
       return "completed";
     } catch (error) {
       if (isLost(error)) throw error;
@@ -289,9 +298,15 @@ export class Worker<Payload> {
   private async fail(job: Job<Payload>, error: unknown): Promise<keyof WorkSummary> {
     this.report(error, job);
     const body = {...this.failure(job, error), token: job.lease.token, agentId: this.agentId};
-    const {state} = await this.api.call("POST ~/tasks/{task}/fail", {path: pathOfLease(body.token), body}, REPORT);
+    const parts = {path: pathOfLease(body.token), body};
+    const {state} = await this.deliverOutcome(() => this.api.call("POST ~/tasks/{task}/fail", parts, REPORT));
     if (state === "waiting") this.retries.expect(job.id, body.afterMs, performance.now());
     return "failed";
+  }
+
+  /** Waits for a valid token for as long as the lease can last, so that finished work is not repeated. */
+  private deliverOutcome<T>(send: () => Promise<T>): Promise<T> {
+    return outlastTokenProblems(this.leaseMs, this.abandoning.signal, send);
   }
 
   private failure(task: ClaimedTask<Payload>, error: unknown): {reason: string, retry: boolean, afterMs: number} {

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import {test} from "node:test";
 
-import {Hub} from "../dist/index.js";
-import {deferred, eventually, range, realHub} from "./support/fixtures.js";
+import {Hub, TaskFailure} from "../dist/index.js";
+import {deferred, eventually, newFolder, range, realHub} from "./support/fixtures.js";
 
 const create = async () => JSON.parse(await realHub.command("token", "create", "--role", "admin", "--json"));
 const revoke = ({id}) => realHub.command("token", "revoke", id);
@@ -76,6 +76,62 @@ test("a copy, a stream, a session and a worker continue with a new token", async
   await Promise.allSettled([worker, replacing]);
 });
 
+const OUTAGES = {
+  "returns a revoked token": old => old,
+  "throws": () => assert.fail("no login"),
+  "hangs": () => new Promise(() => {}),
+  "returns nothing": () => undefined,
+};
+for (const [name, outage] of Object.entries(OUTAGES)) {
+  test(`copies, a stream and a worker outlast a token function that ${name}`, async t => {
+    const first = await create();
+    let provide = () => first.token;
+    const bob = connect(t, () => provide(), {timeoutMs: 1500, patienceMs: 1500});
+    const other = connect(t, valid);
+    const copies = [await bob.state.copy(name), await bob.state.copy(name, "document", {store: newFolder()})];
+    const feed = bob.state.follow({prefix: `${name}/`, since: (await other.state.set(`${name}/a`, 1)).revision - 1});
+    await feed.next();
+    const followed = feed.next();
+    const [finish, stop, running] = [deferred(), new AbortController(), []];
+    const handle = async ({payload}) => {
+      running.push(payload);
+      await finish.promise;
+      if (payload === "fails") throw new TaskFailure("as planned", {retry: false});
+    };
+    for (const payload of ["succeeds", "fails"]) await other.tasks.add(payload);
+    const worker = bob.work(handle, {concurrency: 3, signal: stop.signal, onError: () => {}});
+    await eventually(() => running.length === 2);
+
+    provide = () => outage(first.token);
+    await revoke(first);
+    await eventually(() => copies.every(({status}) => status.error && !status.connected));
+    const {error} = copies[0].status;
+    assert.match(error.message, /401|token function/);
+    finish.resolve();
+    copies.forEach((copy, n) => copy.edit(draft => draft.value[n] = true));
+    const expected = {name: error.name, message: /401|token/};
+    await Promise.all(
+        [...copies.map(copy => copy.flush()), bob.state.get(name)].map(each => assert.rejects(each, expected)));
+    assert.equal(copies[0].status.error, error);
+
+    provide = () => valid;
+    await eventually(() => copies.every(({status, value}) => !status.pendingEdits && value[0] && value[1]));
+    assert.deepEqual(
+        copies.map(({status}) => [status.connected, status.error]), [[true, undefined], [true, undefined]]);
+    await other.state.set(`${name}/b`, 1);
+    assert.equal((await followed).value.changes[0].stateKey, `${name}/b`);
+    await other.tasks.result((await other.tasks.add("later")).id, {waitMs: 60_000});
+    stop.abort();
+    assert.deepEqual(await worker, {completed: 2, failed: 1, released: 0, lost: 0});
+  });
+}
+
+test("a second 401 fails the opening of a copy, unless it has a store", async t => {
+  const {state} = connect(t, () => "wrong");
+  await assert.rejects(state.copy("x"), {status: 401});
+  assert.equal((await state.copy("x", "document", {store: newFolder()})).status.error.status, 401);
+});
+
 test("a wait outlasts several tokens", async t => {
   const other = connect(t, valid);
   const hub = new Hub(realHub.url, {token: valid});
@@ -90,7 +146,7 @@ test("a wait outlasts several tokens", async t => {
   assert.equal(calls, 3);
 });
 
-test("a stopped copy shows its value if it has unsent edits or a token function", async t => {
+test("a copy whose token is refused shows its value if it has unsent edits or a token function", async t => {
   const only = await create();
   const copies =
       await Promise.all([only.token, only.token, () => only.token].map(token => connect(t, token).state.copy("x")));

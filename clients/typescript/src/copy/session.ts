@@ -8,6 +8,7 @@ import {atExit} from "../platform/at-exit.js";
 import {randomId} from "../platform/random.js";
 import {UnloadWarning} from "../platform/unload-warning.js";
 import {currentHandler} from "../running-handlers.js";
+import {isRefusal} from "../transport/tokens.js";
 import type {FieldInput} from "./binding/field-input.js";
 import {ChangeDelivery, MAX_LOST_EDITS} from "./changes.js";
 import {EditHandle, EditHandles} from "./edit-handles.js";
@@ -373,7 +374,8 @@ export class CopySession {
         return;
       }
       const message = `${this.label} was not synchronized within ${limitMs} ms; ${this.link.advice}`;
-      scope.abort(new UnreachableError(message, pending.length > 0, this.link.lastError));
+      const {obstacle, lastError} = this.link;
+      scope.abort(isRefusal(obstacle) ? obstacle : new UnreachableError(message, pending.length > 0, lastError));
     };
     let cancel = after(limitMs, giveUp);
     try {
@@ -420,9 +422,11 @@ export class CopySession {
   }
 
   private readStatus(): CopyStatus {
-    const {reason} = this.running.signal;
+    const {reason, aborted} = this.running.signal;
+    const obstacle = aborted ? undefined : this.link.obstacle;
     const shortage = this.state.pending.length > 0 ? this.shortage : undefined;
-    const error = (reason === this.closed ? undefined : reason as Error | undefined) ?? this.saveError ?? shortage;
+    const error =
+        (reason === this.closed ? undefined : reason as Error | undefined) ?? this.saveError ?? obstacle ?? shortage;
     const unsavedEdits = this.isStored ? this.volatileEdits : 0;
     return {connected: this.isConnected, pendingEdits: this.state.pending.length, unsavedEdits, error};
   }

@@ -7,7 +7,7 @@ export interface CopyStatus {
   readonly pendingEdits: number;
   /** The edits that are not on disk yet. It is 0 without a store. */
   readonly unsavedEdits: number;
-  /** Why the copy has stopped, cannot save, or waits for room in the swarm. */
+  /** Why the copy has stopped, cannot save, or waits for a valid token or for room in the swarm. */
   readonly error: Error|undefined;
 }
 

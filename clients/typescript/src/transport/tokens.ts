@@ -1,5 +1,5 @@
 import {abortable, after, Liveness, Scope} from "../abort.js";
-import {HubError} from "../errors.js";
+import {HubError, noteTokenProblem} from "../errors.js";
 import type {ConnectOptions, TokenFunction} from "../options.js";
 import {Fault} from "./fault.js";
 
@@ -52,16 +52,21 @@ export class Tokens {
     return this.canRenew && error instanceof HubError && error.problem.detail.endsWith("while the request waited");
   }
 
-  /** Runs `attempt` with the token. After a 401, it runs once more with a new token. */
+  /** Runs `attempt` with the token. After a 401, it runs once more with a new token, and throws a second 401. */
   async authorize<T>(signal: AbortSignal, liveness: Liveness, attempt: (token: string) => Promise<T>): Promise<T> {
     const grant = this.valid ?? await this.get(signal, liveness);
     try {
       return await attempt(grant.token);
     } catch (error) {
-      if (!this.canRenew || !(error instanceof HubError) || error.status !== 401) throw error;
+      if (!this.canRenew || !isRefusal(error)) throw error;
     }
     this.expire(grant);
-    return attempt((await this.get(signal, liveness)).token);
+    try {
+      return await attempt((await this.get(signal, liveness)).token);
+    } catch (error) {
+      if (isRefusal(error)) noteTokenProblem(error);
+      throw error;
+    }
   }
 
   /** Throws a {@link Fault} if the function throws or hangs, so that the caller retries as after a lost connection. */
@@ -76,6 +81,7 @@ export class Tokens {
       return await abortable(this.call.result, scope.signal);
     } catch (cause) {
       const error = new Error(`the token function failed: ${String(cause)}`, {cause});
+      if (!signal?.aborted) noteTokenProblem(error);
       throw new Fault(error, {hadNoEffect: true, advice: "check the function that you passed as the token"});
     } finally {
       cancel();
@@ -91,4 +97,8 @@ export class Tokens {
     });
     return result;
   }
+}
+
+export function isRefusal(error: unknown): error is HubError {
+  return error instanceof HubError && error.status === 401;
 }

@@ -10,9 +10,10 @@ export class BufferingProbe {
   /** Set once the plain request has succeeded. */
   advice: string|undefined;
   private call: HttpCall|undefined;
-  private readonly cancelTimer: () => void;
+  private cancelTimer: (() => void)|undefined;
 
-  constructor(endpoint: Endpoint, delayMs: number) {
+  /** Call it when the stream is requested. */
+  start(endpoint: Endpoint, delayMs: number): void {
     const request = {method: "GET", path: "/readyz", headers: {}, bypassesQueue: true, isBackground: true};
     const send = () => {
       this.call = endpoint.http.start(request, () => {});
@@ -27,7 +28,7 @@ export class BufferingProbe {
 
   /** Call it once the stream is ready or has ended. */
   cancel(): void {
-    this.cancelTimer();
+    this.cancelTimer?.();
     this.call?.destroy();
   }
 }

@@ -38,14 +38,14 @@ export class Connection {
   hasOpenedCopies = false;
   private readonly running = new AbortController();
   private readonly timeoutMs: number;
-  private readonly probe: BufferingProbe;
+  private readonly probe = new BufferingProbe();
 
+  /** @param noteObstacle Takes the value of `CopyLink.obstacle`. */
   constructor(
       private readonly api: Api, private readonly endpoint: Endpoint,
-      private readonly sessions: ReadonlyMap<string, CopySession>) {
+      private readonly sessions: ReadonlyMap<string, CopySession>,
+      private readonly noteObstacle: (error: Error|undefined) => void) {
     this.timeoutMs = Math.max(api.transport.timeoutMs, 3 * MIN_HEARTBEAT_MS);
-    // The probe's result must arrive before a waiting call gives up.
-    this.probe = new BufferingProbe(endpoint, Math.min(this.timeoutMs, api.transport.patienceMs || Infinity) / 3);
     this.requests = new RequestLoop(api, endpoint, sessions, this.running);
     for (const session of sessions.values()) this.requests.open(session);
   }
@@ -63,6 +63,7 @@ export class Connection {
       connect: (stream, signal) => this.readOwnStream(stream, signal),
       onReady: stream => {
         this.probe.cancel();
+        this.noteObstacle(undefined);
         this.requests.start(stream);
       },
       onEvent: event => this.receive(event),
@@ -71,6 +72,8 @@ export class Connection {
     try {
       const {token} = await transport.tokens.get(this.running.signal, {isBackground: true});
       this.running.signal.throwIfAborted();
+      // The probe's result must arrive before a waiting call gives up.
+      this.probe.start(this.endpoint, Math.min(this.timeoutMs, transport.patienceMs || Infinity) / 3);
       new SharedStream([this.endpoint.url, swarm, token, this.timeoutMs], reader, this.running).start();
       await new Promise((_, reject) => onAbort(this.running.signal, () => reject(this.running.signal.reason)));
     } catch (error) {

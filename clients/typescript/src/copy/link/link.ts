@@ -1,8 +1,9 @@
 import type {Api} from "../../api.js";
-import {HubError, mayRecover} from "../../errors.js";
+import {HubError, isTokenProblem, mayRecover} from "../../errors.js";
 import {Backoff} from "../../transport/backoff.js";
 import type {Endpoint} from "../../transport/endpoint.js";
 import {Fault} from "../../transport/fault.js";
+import {isRefusal} from "../../transport/tokens.js";
 import type {Transport} from "../../transport/transport.js";
 import type {CopySession} from "../session.js";
 import {Connection} from "./connection.js";
@@ -13,6 +14,8 @@ const links = new WeakMap<Transport, Map<string|undefined, CopyLink>>();
 
 /** Keeps all copies of one client and swarm connected, across lost streams and hubs. It lets the process exit. */
 export class CopyLink {
+  /** What keeps the copies from synchronizing, if it is known to be neither the hub nor the network. */
+  obstacle: Error|undefined;
   private readonly sessions = new Map<string, CopySession>();
   private readonly departures: Departures;
   private connection: Connection|undefined;
@@ -104,7 +107,7 @@ export class CopyLink {
       const {endpoint} = transport;
       let connection: Connection|undefined;
       try {
-        connection = new Connection(this.api, endpoint, this.sessions);
+        connection = new Connection(this.api, endpoint, this.sessions, error => this.noteObstacle(error));
         this.connection = connection;
         await connection.run();
       } catch (error) {
@@ -124,7 +127,15 @@ export class CopyLink {
       }
     }
     this.outage = undefined;
+    this.obstacle = undefined;
     this.isRunning = false;
+  }
+
+  private noteObstacle(error: Error|undefined): void {
+    // The status must not change with each retry.
+    if (summaryOf(error) === summaryOf(this.obstacle)) return;
+    this.obstacle = error;
+    for (const session of this.sessions.values()) session.publishStatus();
   }
 
   /** Stops the copies that a retry cannot help. Returns the fault if the others should reconnect. */
@@ -137,8 +148,8 @@ export class CopyLink {
       for (const session of sessions) session.stop(error);
       return undefined;
     }
-    if (fault.isPermanent || transport.patienceMs === 0) {
-      const failure = fault.toError(`opening a copy at ${endpoint.url}`, false);
+    const failure = fault.toError(`opening a copy at ${endpoint.url}`, false);
+    if (fault.isPermanent || isRefusal(failure) || transport.patienceMs === 0) {
       for (const session of sessions.filter(each => each.isNew)) session.stop(failure);
     }
     if (!this.outage && sessions.some(session => !session.isNew)) {
@@ -146,7 +157,13 @@ export class CopyLink {
       transport.warn(`reconnecting the stream from ${endpoint.url}: ${fault.summary}${advice}`);
     }
     this.outage = fault;
+    this.noteObstacle(isTokenProblem(failure) ? failure : undefined);
     for (const session of sessions) session.noteOutage?.();
     return fault;
   }
+}
+
+/** The message of a hub's error names the request, which differs between attempts. */
+function summaryOf(error: Error|undefined): string|undefined {
+  return error instanceof HubError ? error.problem.detail : error?.message;
 }

@@ -1,6 +1,6 @@
 import {after, onAbort, Scope} from "../../abort.js";
 import type {Api} from "../../api.js";
-import {hasCode, HubError, mayRecover, NotTheHubError} from "../../errors.js";
+import {hasCode, HubError, isTokenProblem, mayRecover, NotTheHubError} from "../../errors.js";
 import type {Problem} from "../../generated/responses.js";
 import type {Routes} from "../../generated/routes.js";
 import {Backoff} from "../../transport/backoff.js";
@@ -102,6 +102,8 @@ export class RequestLoop {
 
   private async pause(fault: Fault): Promise<void> {
     this.lastError = fault.error;
+    // The stream must not outlive the client's right to read it.
+    if (isTokenProblem(fault.error)) throw fault;
     // The stream can outlive its hub's ability to write. The next connection tries another hub.
     const isBusy = fault.error instanceof HubError && fault.error.status === 429;
     if (this.api.transport.urls.length > 1 && !isBusy) throw new Reconnect(fault.summary);

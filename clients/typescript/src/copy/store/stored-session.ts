@@ -137,7 +137,7 @@ export class StoredSession extends CopySession {
 
   protected override async catchUp(signal: AbortSignal|undefined): Promise<void> {
     if (this.saveError) await abortable(this.save(), signal);
-    await this.unless(status => status.error, signal, async scope => {
+    await this.unless(({error}) => error !== this.link.obstacle && error, signal, async scope => {
       await super.catchUp(scope);
       if (!this.adopting) return;
       await this.withPatience(this.adopting, scope);
