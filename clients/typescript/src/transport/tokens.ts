@@ -8,10 +8,14 @@ export interface Grant {
   readonly token: string;
 }
 
+type Limits = Liveness&{timeoutMs?: number};
+
 /** The client's token, which is fixed or comes from the program's function. */
 export class Tokens {
   /** Called with each new token. */
   readonly listeners = new Set<(token: string) => void>();
+  /** Called with the token of each request that gets its first 401. */
+  readonly refusalListeners = new Set<(token: string) => void>();
   /** The latest token, even if the hub has refused it. It is empty if there is none. */
   latest = "";
   private readonly provide: TokenFunction|undefined;
@@ -31,15 +35,8 @@ export class Tokens {
     return this.provide !== undefined;
   }
 
-  use(given: string): Grant {
-    // A token that was read from a file may have a line break or a byte-order mark.
-    if (typeof given !== "string" || /[^!-~]/.test(given.trim())) {
-      throw new TypeError("the token is invalid; pass what 'moai-flow token create' printed");
-    }
-    this.latest = given.trim();
-    this.valid = {token: this.latest};
-    for (const listener of this.listeners) listener(this.latest);
-    return this.valid;
+  use(given: string): void {
+    this.install(grantFor(given));
   }
 
   /** Makes the next request call the function, unless another request has already renewed this grant. */
@@ -58,9 +55,11 @@ export class Tokens {
     try {
       return await attempt(grant.token);
     } catch (error) {
-      if (!this.canRenew || !isRefusal(error)) throw error;
+      if (!isRefusal(error)) throw error;
+      this.expire(grant);
+      for (const listener of this.refusalListeners) listener(grant.token);
+      if (!this.canRenew) throw error;
     }
-    this.expire(grant);
     try {
       return await attempt((await this.get(signal, liveness)).token);
     } catch (error) {
@@ -70,8 +69,27 @@ export class Tokens {
   }
 
   /** Throws a {@link Fault} if the function throws or hangs, so that the caller retries as after a lost connection. */
-  async get(signal: AbortSignal|undefined, limits: Liveness&{timeoutMs?: number} = {}): Promise<Grant> {
+  async get(signal: AbortSignal|undefined, limits: Limits = {}): Promise<Grant> {
     if (this.valid) return this.valid;
+    const grant = await this.callFunction(signal, limits);
+    return this.valid ?? grant;
+  }
+
+  /** Calls the function while the token is still valid. The new token replaces it only if `check` succeeds. */
+  async renewEarly<T>(signal: AbortSignal, check: (token: string) => Promise<T>): Promise<T> {
+    const grant = await this.callFunction(signal, {isBackground: true});
+    const result = await check(grant.token);
+    this.install(grant);
+    return result;
+  }
+
+  private install(grant: Grant): void {
+    this.latest = grant.token;
+    this.valid = grant;
+    for (const listener of this.listeners) listener(grant.token);
+  }
+
+  private async callFunction(signal: AbortSignal|undefined, limits: Limits): Promise<Grant> {
     const now = performance.now();
     if (!this.call || now >= this.call.deadline) this.call = {result: this.ask(), deadline: now + this.timeoutMs};
     const scope = new Scope(signal);
@@ -90,13 +108,25 @@ export class Tokens {
   }
 
   private ask(): Promise<Grant> {
-    const provided = Promise.resolve().then(() => (this.provide as TokenFunction)());
-    // A call that has timed out must not replace the token of a later one.
-    const result: Promise<Grant> = provided.then(token => this.valid ?? this.use(token)).finally(() => {
+    const provided = Promise.resolve().then(async () => {
+      const grant = grantFor(await (this.provide as TokenFunction)());
+      // A call that has timed out must not replace the token of a later one.
+      if (!this.valid) this.install(grant);
+      return grant;
+    });
+    const result: Promise<Grant> = provided.finally(() => {
       if (this.call?.result === result) this.call = undefined;
     });
     return result;
   }
+}
+
+function grantFor(given: string): Grant {
+  // A token that was read from a file may have a line break or a byte-order mark.
+  if (typeof given !== "string" || /[^!-~]/.test(given.trim())) {
+    throw new TypeError("the token is invalid; pass what 'moai-flow token create' printed");
+  }
+  return {token: given.trim()};
 }
 
 export function isRefusal(error: unknown): error is HubError {

@@ -142,14 +142,17 @@ export class Transport {
 
   /** Makes one attempt, and a second one if the hub refuses a token that can be renewed. */
   sendOnce(endpoint: Endpoint, request: Request, signal: AbortSignal): Promise<JsonObject> {
-    return this.tokens.authorize(signal, request, async token => {
-      const exchange = this.start(endpoint, request, token, signal);
-      try {
-        return await this.result(exchange, await this.head(exchange, request), request);
-      } finally {
-        exchange.close();
-      }
-    });
+    return this.tokens.authorize(signal, request, token => this.sendWithToken(endpoint, request, token, signal));
+  }
+
+  /** Makes exactly one attempt. */
+  async sendWithToken(endpoint: Endpoint, request: Request, token: string, signal: AbortSignal): Promise<JsonObject> {
+    const exchange = this.start(endpoint, request, token, signal);
+    try {
+      return await this.result(exchange, await this.head(exchange, request), request);
+    } finally {
+      exchange.close();
+    }
   }
 
   /** Starts one attempt. The caller must close the exchange. */

@@ -1,7 +1,6 @@
 import {onAbort} from "../../abort.js";
 import type {Api} from "../../api.js";
 import {errorFor, hasCode, HubError, MoaiFlowError} from "../../errors.js";
-import {isNode} from "../../platform/node-modules.js";
 import type {Endpoint} from "../../transport/endpoint.js";
 import type {ServerEvent} from "../../transport/events.js";
 import {Fault} from "../../transport/fault.js";
@@ -13,7 +12,8 @@ import {PatchMismatch} from "../state/patch.js";
 import {BufferingProbe} from "./buffering-probe.js";
 import {RequestLoop} from "./request-loop.js";
 import {Handover, Reconnect} from "./reconnect.js";
-import {SharedStream, StreamReader} from "./shared-stream.js";
+import {Role, SharedStream, StreamReader} from "./shared-stream.js";
+import {TabMembership} from "./tab-membership.js";
 
 // The range of the hub's `heartbeat_ms`.
 const MIN_HEARTBEAT_MS = 100;
@@ -39,6 +39,7 @@ export class Connection {
   private readonly running = new AbortController();
   private readonly timeoutMs: number;
   private readonly probe = new BufferingProbe();
+  private readonly membership: TabMembership;
 
   /** @param noteObstacle Takes the value of `CopyLink.obstacle`. */
   constructor(
@@ -46,6 +47,7 @@ export class Connection {
       private readonly sessions: ReadonlyMap<string, CopySession>,
       private readonly noteObstacle: (error: Error|undefined) => void) {
     this.timeoutMs = Math.max(api.transport.timeoutMs, 3 * MIN_HEARTBEAT_MS);
+    this.membership = new TabMembership(api, endpoint, this.running);
     this.requests = new RequestLoop(api, endpoint, sessions, this.running);
     for (const session of sessions.values()) this.requests.open(session);
   }
@@ -64,20 +66,23 @@ export class Connection {
       onReady: stream => {
         this.probe.cancel();
         this.noteObstacle(undefined);
+        this.membership.watchToken();
         this.requests.start(stream);
       },
-      onEvent: event => this.receive(event),
+      onEvent: (event, role) => this.receive(event, role),
       hasCopies: () => this.sessions.size > 0,
     };
     try {
-      const {token} = await transport.tokens.get(this.running.signal, {isBackground: true});
+      const secret = await this.membership.join();
       this.running.signal.throwIfAborted();
       // The probe's result must arrive before a waiting call gives up.
       this.probe.start(this.endpoint, Math.min(this.timeoutMs, transport.patienceMs || Infinity) / 3);
-      new SharedStream([this.endpoint.url, swarm, token, this.timeoutMs], reader, this.running).start();
+      new SharedStream([this.endpoint.url, swarm, secret, this.timeoutMs], reader, this.running).start();
       await new Promise((_, reject) => onAbort(this.running.signal, () => reject(this.running.signal.reason)));
     } catch (error) {
-      throw this.requests.hasStarted ? error : this.explainFailedStart(error);
+      // A request that was aborted knows less about the cause.
+      const cause: unknown = this.running.signal.reason ?? error;
+      throw this.requests.hasStarted ? cause : this.explainFailedStart(cause);
     } finally {
       this.probe.cancel();
       this.running.abort();
@@ -90,12 +95,8 @@ export class Connection {
   }
 
   private readOwnStream(stream: string, signal: AbortSignal): AsyncIterable<ServerEvent> {
-    const {transport} = this.api;
-    const token = transport.tokens.latest;
-    return readEvents(transport, this.endpoint, this.requestFor(stream), signal, () => {
-      // Tabs meet on a channel that is named after their token, so this stream must not appear on the old token's.
-      if (!isNode() && transport.tokens.latest !== token) throw new Handover("the token was renewed");
-    });
+    const onOpen = () => this.membership.checkToken();
+    return readEvents(this.api.transport, this.endpoint, this.requestFor(stream), signal, onOpen);
   }
 
   private explainFailedStart(error: unknown): unknown {
@@ -115,11 +116,12 @@ export class Connection {
     return this.api.untypedRequest("GET ~/copies/events", {query}, {timeoutMs, isBackground: true});
   }
 
-  private receive({name, data}: ServerEvent): void {
+  private receive({name, data}: ServerEvent, role: Role): void {
+    this.membership.checkExpiry();
     const event = decodeEvent<EventData>(data, true);
     if (name === "update") this.update(event);
     if (name === "sync") this.requests.confirm(event.requestId, event.copies);
-    if (name === "end") throw this.errorAtEnd(event);
+    if (name === "end") throw this.errorAtEnd(event, role);
   }
 
   private update(update: EventData): void {
@@ -146,8 +148,10 @@ export class Connection {
     if (mismatch) throw new Reconnect(mismatch.message);
   }
 
-  private errorAtEnd({reason, replaced}: EventData): Error|Fault {
-    if ((reason === "revoked" || reason === "expired") && !replaced && this.api.transport.tokens.canRenew)
+  private errorAtEnd({reason, replaced}: EventData, role: Role): Error|Fault {
+    // The event is about the host's token.
+    const mayHaveValidToken = role === "guest" || this.api.transport.tokens.canRenew;
+    if ((reason === "revoked" || reason === "expired") && !replaced && mayHaveValidToken)
       return new Handover("the token has ended");
     if (reason !== "deleted" && reason !== "revoked")
       return new Fault(new Error(`the hub ended the stream: ${reason}`));

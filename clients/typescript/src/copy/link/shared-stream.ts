@@ -10,12 +10,14 @@ import {Offer, TabChannel, TabMessage} from "./tab-channel.js";
 const ASK_AFTER_MS = 1000;
 const HOST_TIMEOUT_MS = 2000;
 
+export type Role = "host"|"guest";
+
 /** The client that reads a stream. An error in a callback ends the stream. */
 export interface StreamReader {
   /** Requests a new stream from the hub. The events must end with an error. */
   connect(stream: string, signal: AbortSignal): AsyncIterable<ServerEvent>;
   onReady(stream: string): void;
-  onEvent(event: ServerEvent): void;
+  onEvent(event: ServerEvent, role: Role): void;
   hasCopies(): boolean;
 }
 
@@ -24,7 +26,7 @@ export interface StreamReader {
  * stream from the hub, and passes its events to the *guests*. Each tab still sends its own requests.
  */
 export class SharedStream {
-  private role: "connecting"|"host"|"guest" = "connecting";
+  private role: "connecting"|Role = "connecting";
   private current: Offer = {stream: randomId(), readyAt: 0};
   private readonly ownStream = new AbortController();
   private readonly channel: TabChannel;
@@ -74,7 +76,7 @@ export class SharedStream {
         this.reader.onReady(stream);
       } else {
         this.channel.post({type: "event", stream, event});
-        this.reader.onEvent(event);
+        this.reader.onEvent(event, "host");
       }
     }
   }
@@ -87,7 +89,7 @@ export class SharedStream {
     }
     if (message.type === "end") throw new Handover("another tab has ended the stream");
     this.watchHost();
-    if (message.type === "event") this.reader.onEvent(message.event);
+    if (message.type === "event") this.reader.onEvent(message.event, "guest");
   }
 
   private offer(): void {

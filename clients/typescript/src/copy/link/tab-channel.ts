@@ -20,7 +20,7 @@ export type TabMessage = {
 export class TabChannel {
   private channel: BroadcastChannel|undefined;
 
-  /** @param group A script cannot list the names of channels, so it may contain a token. */
+  /** @param group A script cannot list the names of channels, so it may contain a secret. */
   constructor(group: readonly unknown[], onMessage: (message: TabMessage) => void) {
     if (isNode()) return;
     try {
