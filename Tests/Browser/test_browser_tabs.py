@@ -60,6 +60,17 @@ class TabTests(BrowserClientTestCase):
     def test_ten_tabs_edit_one_document(self) -> None:
         self.edit_in_tabs(10)
 
+    @pytest.mark.real_time
+    def test_the_status_shows_when_streams_hold_all_connections(self) -> None:
+        self.open_tab()
+        self.evaluate("""
+            window.feeds = Array.from({length: 5}, () => me.state.follow());
+            await Promise.all(feeds.map(feed => feed.next()));""" + APPEND, 1)
+        eventually(lambda: not self.evaluate("return copy.status.connected;"))
+        self.assertIn("all six connections", self.evaluate("return copy.status.error.message;"))
+        self.assertEqual(self.evaluate("await feeds[0].return();" + FLUSH), [1])
+        self.assertTrue(self.evaluate("return copy.status.connected && !copy.status.error;"))
+
     @pytest.mark.essential
     def test_edits_count_once_when_the_tab_with_the_stream_closes(self) -> None:
         first, *others = [self.open_tab() for _ in range(3)]

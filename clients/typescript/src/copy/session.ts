@@ -428,7 +428,7 @@ export class CopySession {
     const error =
         (reason === this.closed ? undefined : reason as Error | undefined) ?? this.saveError ?? obstacle ?? shortage;
     const unsavedEdits = this.isStored ? this.volatileEdits : 0;
-    return {connected: this.isConnected, pendingEdits: this.state.pending.length, unsavedEdits, error};
+    return {connected: this.isConnected && !obstacle, pendingEdits: this.state.pending.length, unsavedEdits, error};
   }
 
   publishStatus(): void {

@@ -1,13 +1,13 @@
 import {SnapshotListeners} from "./snapshots.js";
 
 export interface CopyStatus {
-  /** Whether the copy is receiving the hub's changes. */
+  /** Whether the copy is receiving the hub's changes. It is also false while a browser cannot send its requests. */
   readonly connected: boolean;
   /** The edits whose outcome has not arrived. */
   readonly pendingEdits: number;
   /** The edits that are not on disk yet. It is 0 without a store. */
   readonly unsavedEdits: number;
-  /** Why the copy has stopped, cannot save, or waits for a valid token or for room in the swarm. */
+  /** Why the copy has stopped, cannot save, or waits for a valid token, a free connection or room in the swarm. */
   readonly error: Error|undefined;
 }
 

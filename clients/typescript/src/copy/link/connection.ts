@@ -48,7 +48,7 @@ export class Connection {
       private readonly noteObstacle: (error: Error|undefined) => void) {
     this.timeoutMs = Math.max(api.transport.timeoutMs, 3 * MIN_HEARTBEAT_MS);
     this.membership = new TabMembership(api, endpoint, this.running);
-    this.requests = new RequestLoop(api, endpoint, sessions, this.running);
+    this.requests = new RequestLoop(api, endpoint, sessions, this.running, noteObstacle);
     for (const session of sessions.values()) this.requests.open(session);
   }
 

@@ -14,7 +14,7 @@ const links = new WeakMap<Transport, Map<string|undefined, CopyLink>>();
 
 /** Keeps all copies of one client and swarm connected, across lost streams and hubs. It lets the process exit. */
 export class CopyLink {
-  /** What keeps the copies from synchronizing, if it is known to be neither the hub nor the network. */
+  /** Set while the client has no valid token, or while a browser's requests get no response despite an open stream. */
   obstacle: Error|undefined;
   private readonly sessions = new Map<string, CopySession>();
   private readonly departures: Departures;

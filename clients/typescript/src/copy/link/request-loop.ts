@@ -12,6 +12,7 @@ import type {CopySession} from "../session.js";
 import type {EditRequest} from "../state/messages.js";
 import {SyncRequests} from "../state/sync-requests.js";
 import {Reconnect} from "./reconnect.js";
+import {watchForStall} from "./stall-probe.js";
 
 const MAX_COPIES_PER_OPENING = 1000;
 // The requests must not queue behind the program's own.
@@ -41,7 +42,8 @@ export class RequestLoop {
   /** @param running Aborted when the stream ends. The loop aborts it to end the stream. */
   constructor(
       private readonly api: Api, private readonly endpoint: Endpoint,
-      private readonly sessions: ReadonlyMap<string, CopySession>, private readonly running: AbortController) {
+      private readonly sessions: ReadonlyMap<string, CopySession>, private readonly running: AbortController,
+      private readonly noteObstacle: (error: Error|undefined) => void) {
     this.syncs = new SyncRequests(id => sessions.get(id)?.outbox.isOpen ? sessions.get(id)?.state : undefined);
     onAbort(running.signal, () => this.endIdling?.());
   }
@@ -245,7 +247,11 @@ export class RequestLoop {
   }
 
   private async send<Response>(request: Request): Promise<Response> {
-    return fromWire(await this.api.transport.sendOnce(this.endpoint, request, this.running.signal));
+    const endWatch = watchForStall(this.endpoint, this.noteObstacle);
+    const sent = this.api.transport.sendOnce(this.endpoint, request, this.running.signal).finally(endWatch);
+    const [outcome] = await Promise.allSettled([sent]);
+    if (outcome.status === "fulfilled" || outcome.reason instanceof HubError) this.noteObstacle(undefined);
+    return fromWire(await sent);
   }
 }
 
