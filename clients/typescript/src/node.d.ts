@@ -72,7 +72,7 @@ declare module "node:crypto" {
 declare module "node:fs/promises" {
   export interface FileHandle {
     writeFile(text: string): Promise<void>;
-    stat(options: {bigint: true}): Promise<{ino: bigint}>;
+    stat(options: {bigint: true}): Promise<{dev: bigint, ino: bigint}>;
     datasync(): Promise<void>;
     sync(): Promise<void>;
     close(): Promise<void>;
@@ -99,7 +99,12 @@ declare module "node:net" {
     unref(): void;
     close(): void;
   }
-  export function createServer(onConnection: (socket: {destroy(): void}) => void): Server;
+  interface Socket {
+    on(event: "connect"|"error", listener: (error?: Error) => void): void;
+    destroy(): void;
+  }
+  export function connect(options: {path: string}): Socket;
+  export function createServer(onConnection: (socket: Socket) => void): Server;
 }
 
 declare module "node:path" {
