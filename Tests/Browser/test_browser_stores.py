@@ -108,6 +108,23 @@ class StoreTests(BrowserClientTestCase):
         self.assertEqual(self.evaluate(FLUSH), "oneab\ntwoc")
 
     @pytest.mark.slow
+    def test_a_store_that_is_closing_opens_again_offline_with_its_edit(self) -> None:
+        self.load()
+        self.hub.kill()
+        texts = self.evaluate("""
+            const open = () => me.state.copy("doc", "document", {store: values[0]});
+            copy.appendText("/text", "!");
+            copy.close();
+            // React's strict mode runs an effect, its cleanup, and the effect again.
+            const first = open();
+            first.then(each => each.close());
+            window.copy = await open();
+            return [(await first).value.text, copy.value.text];""", self.store)
+        self.assertEqual(texts, ["one\ntwo!"] * 2)
+        self.hub.start()
+        self.assertEqual(self.evaluate(FLUSH), "one\ntwo!")
+
+    @pytest.mark.slow
     def test_a_full_store_loses_nothing(self) -> None:
         self.load()
         outcome = self.evaluate(f"""

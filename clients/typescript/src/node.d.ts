@@ -69,6 +69,10 @@ declare module "node:crypto" {
   export function randomUUID(): string;
 }
 
+declare module "node:fs" {
+  export function realpathSync(path: string): string;
+}
+
 declare module "node:fs/promises" {
   export interface FileHandle {
     writeFile(text: string): Promise<void>;
@@ -108,6 +112,7 @@ declare module "node:net" {
 }
 
 declare module "node:path" {
+  export function basename(path: string): string;
   export function dirname(path: string): string;
   export function join(...parts: string[]): string;
   export function resolve(path: string): string;

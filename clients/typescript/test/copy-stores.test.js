@@ -205,6 +205,65 @@ test("a copy that the hub refuses for good still shows the edits in its store", 
   assert.throws(() => copy.edit(draft => draft.value++), {code: "unknown_swarm"});
 });
 
+/** Runs an effect twice, as React's strict mode does. Each returns its opening and its cleanup. */
+const EFFECTS = {
+  "closes the copy once it has opened": open => {
+    const opening = open();
+    return [opening, () => opening.then(copy => copy.close())];
+  },
+  "aborts the opening": open => {
+    const controller = new AbortController();
+    const opening = open(controller.signal);
+    return [opening, () => Promise.allSettled([opening, controller.abort()])];
+  },
+};
+for (const [name, effect] of Object.entries(EFFECTS)) {
+  test(`a store opens offline right after a cleanup that ${name}`, async context => {
+    const {editAndClose, folder, url, setOnline} = await storing(context, "counter");
+    await editAndClose(draft => draft.value++);
+    const open = signal => context.connect(url).bob.state.copy("counter", "counter", {store: folder, signal});
+    const cleanup = effect(open)[1]();
+    const copy = await effect(open)[0];
+    await cleanup;
+    assert.equal(copy.value, 1);
+    setOnline(true);
+    await copy.flush();
+    assert.equal(await context.alice.state.get("counter"), 1);
+  });
+}
+
+test("each edit counts once if a store is opened again without waiting for its close", async context => {
+  const {open, setOnline} = await storing(context, "counter");
+  const closings = [];
+  for (const n of range(40)) {
+    setOnline(n % 10 > 2);
+    const copy = await open();
+    assert.equal(copy.value, n);
+    copy.edit(draft => draft.value++);
+    closings.push(copy.close());
+  }
+  await (await open()).flush();
+  await Promise.all(closings);
+  assert.equal(await context.alice.state.get("counter"), 40);
+});
+
+test("a closing copy whose edit gets no response hands its store and its edit to the next copy", async context => {
+  let isSilent = true;
+  const {url} = await context.proxy(request => isSilent && request.url.endsWith("/edits"));
+  const store = newFolder();
+  const open = () => context.connect(url, {patienceMs: 600_000}).bob.state.copy("n", "counter", {store});
+  const first = await open();
+  await eventually(() => first.status.connected);
+  first.edit(draft => draft.value++);
+  const closing = first.close();
+  const second = await open();
+  assert.deepEqual([second.value, second.status.pendingEdits], [1, 1]);
+  await closing;
+  isSilent = false;
+  await second.flush();
+  assert.equal(await context.alice.state.get("n"), 1);
+});
+
 test("a program whose hub is silent opens its copy, and saves when it runs out of work", async ({proxy}) => {
   const {url} = await proxy(() => true);
   const source = `

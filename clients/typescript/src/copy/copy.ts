@@ -13,8 +13,7 @@ import type {LostEdit} from "./state/messages.js";
 import type {CopyKind} from "./state/operations.js";
 import type {CopyStatus} from "./status.js";
 import type {RefusedEdit} from "./store/format.js";
-import {restoreSession} from "./store/opening.js";
-import type {KeyCreation} from "./store/stored-session.js";
+import {openStoredSession, Storing} from "./store/opening.js";
 import {appendText, editText} from "./text-edits.js";
 import {Drafting} from "./values/drafting.js";
 import {freeze, Frozen, rejectMutation} from "./values/frozen.js";
@@ -38,12 +37,6 @@ export interface AppendOptions {
   newRun?: boolean;
 }
 
-interface Storing {
-  store: string;
-  initial: unknown;
-  create: KeyCreation;
-}
-
 type NotAPromise<T> = T&(T extends PromiseLike<unknown>? never : unknown);
 
 /** @internal */
@@ -52,10 +45,10 @@ export async function openSession(
     storing?: Storing): Promise<CopySession> {
   if (typeof key !== "string" || key === "") throw new TypeError("the state key must be a string that is not empty");
   signal?.throwIfAborted();
-  const session = storing && agentId !== undefined ?
-      await restoreSession(
-          api, {swarm: api.swarm, agent: agentId, key, kind}, storing.store, storing.initial, storing.create) :
-      new CopySession(api, agentId, new CopyState(key, kind));
+  if (storing && agentId !== undefined) {
+    return openStoredSession(api, {swarm: api.swarm, agent: agentId, key, kind}, storing, signal);
+  }
+  const session = new CopySession(api, agentId, new CopyState(key, kind));
   await session.open(signal);
   return session;
 }

@@ -61,7 +61,7 @@ export class CopySession {
   private awaitedOutcomes = 0;
   private onOpened: (() => void)|undefined;
   private closing: Promise<void>|undefined;
-  private leaving: Promise<void>|undefined;
+  protected leaving: Promise<void>|undefined;
   private shortage: Error|undefined;
 
   /** A read-only copy has no agent. */

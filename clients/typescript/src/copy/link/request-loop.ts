@@ -182,7 +182,7 @@ export class RequestLoop {
     let wakeInMs = Infinity;
     for (const session of this.due) {
       const {id, outbox, flushes} = session;
-      if (!outbox.isOpen || !this.sessions.has(id) || session.saveError || !(flushes.hasRequest || outbox.hasRequest)) {
+      if (!outbox.isOpen || !this.has(session) || session.saveError || !(flushes.hasRequest || outbox.hasRequest)) {
         this.due.delete(session);
         continue;
       }
@@ -227,7 +227,7 @@ export class RequestLoop {
 
   /** Throws if the loop or the stream should try again after a pause. */
   private recover(session: CopySession, request: EditRequest, error: unknown): void {
-    if (!this.sessions.has(session.id)) return;
+    if (!this.has(session)) return;
     const refusal = refusalIn(error);
     if (!refusal && isTransient(error)) throw error;
     if (!refusal) return session.stop(error);
@@ -237,6 +237,11 @@ export class RequestLoop {
     if (remedy === "reconnect") throw new Reconnect(detail);
     if (remedy === "reject") session.reject({first: n, n, code, detail});
     if (remedy === "fail") session.stop(error instanceof Fault ? error.error : error);
+  }
+
+  /** A closed copy's ID can already belong to the next copy of its store. */
+  private has(session: CopySession): boolean {
+    return this.sessions.get(session.id) === session;
   }
 
   private post({id, agentId}: CopySession, request: EditRequest): Promise<{accepted: number, cursor: string}> {

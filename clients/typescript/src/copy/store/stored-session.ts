@@ -1,4 +1,4 @@
-import {abortable, Scope, waitAtMost} from "../../abort.js";
+import {abortable, onAbort, Scope, waitAtMost} from "../../abort.js";
 import type {Api} from "../../api.js";
 import {StoreError} from "../../errors.js";
 import type {Json} from "../../json.js";
@@ -16,6 +16,8 @@ import {Saver} from "./saver.js";
 
 /** How long an opening waits for a silent hub, before the program gets the stored value. */
 const OPENING_WAIT_MS = 2000;
+/** How long a closing copy may still deliver its edits, once the next copy waits for its store. */
+const HANDOVER_WAIT_MS = 500;
 const MAX_REFUSED_EDITS = 10_000;
 
 /** Creates the key with this value, unless it exists. */
@@ -26,6 +28,10 @@ const thisMoment = () => ({now: performance.now(), wallMs: Date.now()});
 /** The life of a copy that saves its state, and therefore needs no hub to open, edit or close. */
 export class StoredSession extends CopySession {
   override readonly isStored = true;
+  /** Resolves once the copy has stopped, has released its store, and has told the hub. */
+  readonly gone: Promise<unknown>;
+  private readonly stopped = new Promise<void>(resolve => onAbort(this.running.signal, resolve));
+  private predecessorsGone: Promise<unknown> = Promise.resolve();
   private readonly ledger: Ledger;
   private readonly recorder: Recorder;
   private readonly saver = new Saver(() => this.write(), () => this.noteSave());
@@ -45,6 +51,24 @@ export class StoredSession extends CopySession {
     this.recorder = new Recorder(this.ledger, owner);
     this.saved = this.state.newest;
     this.id = this.ledger.currentId;
+    this.gone = this.stopped.then(() => Promise.allSettled([this.released, this.leaving, this.adopting]));
+  }
+
+  /** Whether the copy will release its store without a further call of the program. */
+  get isLeaving(): boolean {
+    return !this.acceptsEdits;
+  }
+
+  /** Earlier copies of the store may have this copy's ID, so the hub must suspend them before it opens this one. */
+  connectAfter(predecessors: readonly StoredSession[]): void {
+    this.predecessorsGone = Promise.all(predecessors.map(session => session.gone));
+  }
+
+  /** Makes a leaving copy release its store soon. The next copy delivers the remaining edits. */
+  async handOver(): Promise<void> {
+    await waitAtMost(HANDOVER_WAIT_MS, this.stopped);
+    this.stop(this.closed);
+    await Promise.allSettled([this.released]);
   }
 
   override get refusedEdits(): readonly RefusedEdit[] {
@@ -112,8 +136,11 @@ export class StoredSession extends CopySession {
   protected override async connect(signal: AbortSignal): Promise<void> {
     const attempted = new Promise<void>(resolve => this.endOpening = resolve);
     this.saver.noteChange();
-    this.link.add(this);
-    this.link.hurry(this);
+    void this.predecessorsGone.then(() => {
+      if (this.released) return;
+      this.link.add(this);
+      this.link.hurry(this);
+    });
     await abortable(waitAtMost(OPENING_WAIT_MS, attempted), signal).catch((error: unknown) => this.stop(error));
     await this.released;
     // If the hub refuses the copy for good, the program must still be able to read the edits in its store.

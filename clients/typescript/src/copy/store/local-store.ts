@@ -1,0 +1,75 @@
+import {abortable, sleep} from "../../abort.js";
+import {isNode, nodeModule} from "../../platform/node-modules.js";
+import type {StoredSession} from "./stored-session.js";
+
+const stores = new Map<string, LocalStore>();
+
+/**
+ * What this program does with one store, across all of its clients. The store's lock cannot tell a copy that is closing
+ * from one that stays open. An instance exists only during a turn, and while the store has copies.
+ */
+export class LocalStore {
+  /** Each copy stays until it has released the store, and has left the hub. */
+  readonly sessions = new Set<StoredSession>();
+  private turns = 0;
+  private lastTurn: Promise<unknown> = Promise.resolve();
+
+  static get names(): string[] {
+    return [...stores.keys()];
+  }
+
+  /**
+   * Runs `work` once all earlier work on the store has ended. A call gets its place in the queue at once.
+   * @param name The result of `canonicalName`.
+   */
+  static inTurn<T>(name: string, signal: AbortSignal|undefined, work: (store: LocalStore) => Promise<T>): Promise<T> {
+    const store = stores.get(name) ?? new LocalStore(name);
+    stores.set(name, store);
+    const {lastTurn} = store;
+    const isBusy = store.turns++ > 0 || store.sessions.size > 0;
+    const done = abortable(lastTurn, signal).then(async () => {
+      // The cleanup of a React effect closes its copy once the promise of the opening has resolved.
+      if (isBusy) await sleep(0, signal);
+      return work(store);
+    });
+    store.lastTurn = Promise.allSettled([lastTurn, done]).then(() => {
+      store.turns--;
+      store.forgetIfUnused();
+    });
+    return done;
+  }
+
+  private constructor(private readonly name: string) {}
+
+  /** The copies that will release the store without a further call of the program. */
+  get leaving(): StoredSession[] {
+    return [...this.sessions].filter(session => session.isLeaving);
+  }
+
+  add(session: StoredSession): void {
+    this.sessions.add(session);
+    void session.gone.then(() => {
+      this.sessions.delete(session);
+      this.forgetIfUnused();
+    });
+  }
+
+  private forgetIfUnused(): void {
+    if (this.turns === 0 && this.sessions.size === 0) stores.delete(this.name);
+  }
+}
+
+/** A name that is equal for all spellings of a store. It is synchronous, so that calls keep their order. */
+export function canonicalName(store: string): string {
+  return isNode() ? withoutLinks(nodeModule("node:path").resolve(store)) : store;
+}
+
+function withoutLinks(path: string): string {
+  const {basename, dirname, join} = nodeModule("node:path");
+  try {
+    return nodeModule("node:fs").realpathSync(path);
+  } catch {
+    // The folder does not exist yet. The opening reports any other error.
+    return dirname(path) === path ? path : join(withoutLinks(dirname(path)), basename(path));
+  }
+}
