@@ -22,6 +22,10 @@ DATABASE = """
     const database = await resultOf(opening);
     database.onversionchange = () => database.close();
     const table = name => database.transaction(name, "readwrite").objectStore(name);"""
+OUTCOMES = "return (await me.state[values[0]](values[1], {...values[2]})).map(each => each.outcome);"
+DATABASES = """
+    const names = (await indexedDB.databases()).map(each => each.name.split(values[0])[1]);
+    return names.filter(name => name !== undefined).sort();"""
 FAIL_TO_OPEN = "return me.state.copy(values[1], 'document', {store: values[0]}).catch(error => error.code);"
 
 
@@ -123,6 +127,57 @@ class StoreTests(BrowserClientTestCase):
         self.assertEqual(texts, ["one\ntwo!"] * 2)
         self.hub.start()
         self.assertEqual(self.evaluate(FLUSH), "one\ntwo!")
+
+    @pytest.mark.slow
+    def test_the_edits_of_closed_tabs_are_sent_before_their_stores_are_cleared(self) -> None:
+        self.load()
+        self.evaluate("await copy.close();")
+        self.hub.kill()
+        tabs = []
+        for start, end, keys in [(0, 3, "1"), (7, 7, "!")]:
+            tabs.append(self.open_window("tab"))
+            self.load()
+            self.type_at(start, end, keys)
+        self.evaluate("await copy.close();")
+        self.assertEqual(self.evaluate(OUTCOMES, "clearStores", self.store, {"discardUnsent": True}), ["in_use"])
+        self.assertEqual(self.evaluate(OUTCOMES, "sendStored", self.store), ["in_use"])
+
+        self.browser.switch_to.window(tabs[0])
+        unsent = "return me.state.clearStores(values[0]).catch(error => error.stores.map(each => each.pendingEdits));"
+        self.assertEqual(self.evaluate(unsent, self.store), [2])
+        self.hub.start()
+        self.assertEqual(self.evaluate(OUTCOMES, "sendStored", self.store), ["sent"])
+        self.assertEqual(self.swarm.state.value("doc"), {"text": "1\ntwo!"})
+        self.assertEqual(self.evaluate(OUTCOMES, "clearStores", self.store), ["removed"])
+        self.assertEqual(self.evaluate(DATABASES, self.store), [])
+
+    @pytest.mark.slow
+    def test_clearing_leaves_other_agents_and_databases_and_a_tab_that_opens_meanwhile(self) -> None:
+        self.hub.kill()
+        self.load_client(self.url, token=self.secret)
+        reports = self.evaluate("""
+            const [store] = values;
+            const edit = async (member, name) => {
+              const copy = await member.state.copy("n", "counter", {store: name});
+              copy.edit(draft => draft.value++);
+              await copy.close();
+            };
+            await edit(hub.swarm().join("lee"), `${store}/lee`);
+            for (const name of ["mine", "adopted"]) await edit(me, `${store}/${name}`);
+            await new Promise(resolve => indexedDB.open(`${store}/other`).onsuccess = resolve);
+            // Another tab takes over a log after the call has found its writer absent.
+            const {getAll} = IDBObjectStore.prototype;
+            IDBObjectStore.prototype.getAll = function(range) {
+              if (range && this.transaction.db.name.endsWith("/adopted")) {
+                const [id] = range.lower;
+                this.transaction.objectStore("logs").put({id, writer: "other", savedAt: 0, hasEdits: true}, id);
+              }
+              return getAll.call(this, range);
+            };
+            const reports = await me.state.clearStores(store, {discardUnsent: true});
+            return reports.map(report => [report.store.slice(store.length), report.outcome]);""", self.store)
+        self.assertEqual(reports, [["/adopted", "in_use"], ["/mine", "removed"]])
+        self.assertEqual(self.evaluate(DATABASES, self.store), ["/adopted", "/lee", "/other"])
 
     @pytest.mark.slow
     def test_a_full_store_loses_nothing(self) -> None:

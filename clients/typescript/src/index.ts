@@ -8,6 +8,7 @@ export {LostEdit} from "./copy/state/messages.js";
 export {CopyKind} from "./copy/state/operations.js";
 export {CopyStatus} from "./copy/status.js";
 export {RefusedEdit} from "./copy/store/format.js";
+export {ClearReport, SendReport, StoreSummary, UnsentEditsError} from "./copy/store/reports.js";
 export {Frozen} from "./copy/values/frozen.js";
 export * from "./documents/types.js";
 export {EditRejectedError, MergeConflict, SchemaViolation, TaskExpiredError, TaskNotCompletedError} from "./errors.js";

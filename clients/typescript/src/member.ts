@@ -98,8 +98,8 @@ export class Member {
 
   /**
    * Claims tasks and runs `handler` for each, until `options.signal` is aborted. The worker renews leases, batches its
-   * claims and completions, and outlasts a hub's restart and a token function that has no valid token. It rejects if its
-   * first claim fails, or if the hub refuses a claim, for example because a fixed token was revoked.
+   * claims and completions, and outlasts a hub's restart and a token function that has no valid token. It rejects if
+   * its first claim fails, or if the hub refuses a claim, for example because a fixed token was revoked.
    */
   async work<Payload = Json>(handler: Handler<Payload>, options: WorkOptions<Payload> = {}): Promise<WorkSummary> {
     requireNode("work");

@@ -81,12 +81,19 @@ declare module "node:fs/promises" {
     sync(): Promise<void>;
     close(): Promise<void>;
   }
+  export interface Entry {
+    readonly name: string;
+    isDirectory(): boolean;
+    isFile(): boolean;
+  }
   export const constants: {O_NONBLOCK: number};
   export function copyFile(from: string, to: string): Promise<void>;
   export function mkdir(path: string, options: {recursive: true, mode: number}): Promise<string|undefined>;
   export function open(path: string, flags: string|number, mode?: number): Promise<FileHandle>;
+  export function readdir(path: string, options: {withFileTypes: true}): Promise<Entry[]>;
   export function realpath(path: string): Promise<string>;
   export function rename(from: string, to: string): Promise<void>;
+  export function rmdir(path: string): Promise<void>;
   export function stat(path: string, options: {bigint: true}): Promise<{ino: bigint}>;
   export function unlink(path: string): Promise<void>;
   export function readFile(path: string, encoding: "utf8"): Promise<string>;
@@ -112,6 +119,7 @@ declare module "node:net" {
 }
 
 declare module "node:path" {
+  export const sep: string;
   export function basename(path: string): string;
   export function dirname(path: string): string;
   export function join(...parts: string[]): string;

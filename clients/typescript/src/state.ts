@@ -2,6 +2,11 @@ import {Api, paginate, paginateBack, split} from "./api.js";
 import {ChangeFeed, readChanges} from "./changes.js";
 import {openSession, ReadOnlyCopy, SynchronizedCopy} from "./copy/copy.js";
 import type {CopyKind} from "./copy/state/operations.js";
+import {clearStores} from "./copy/store/clearing.js";
+import type {ClearReport, SendReport} from "./copy/store/reports.js";
+import {StoreSender} from "./copy/store/sending.js";
+import type {KeyCreation} from "./copy/store/stored-session.js";
+import {StoreSurvey} from "./copy/store/survey.js";
 import type {DocumentEdit, DocumentOptions, DocumentResult, Settlement, UpdateOptions} from "./documents/types.js";
 import {PreparedWrites, updateDocument, writeDocument} from "./documents/writes.js";
 import {unlessMissing} from "./errors.js";
@@ -62,6 +67,11 @@ export interface CopyOptions<Value = unknown> extends ReadOptions {
    * takes edits without a hub. Each copy needs its own store, but the tabs of a browser can share one.
    */
   store?: string;
+}
+
+export interface ClearOptions extends ReadOptions {
+  /** Also removes the stores that have unsent edits, and ignores the errors of closing the copies. */
+  discardUnsent?: boolean;
 }
 
 export type OperationOptions = Fields<"POST ~/state/{state_key}/ops", "ops">;
@@ -228,12 +238,45 @@ export class State extends StateReader {
   async copy(key: string, type: CopyKind = "document", {initial, store, ...options}: CopyOptions = {}):
       Promise<unknown> {
     if (store !== undefined) {
-      const create = (value: Json, signal: AbortSignal) => this.create(key, type, value, {signal});
+      const create = this.creationOf(key, type);
       return new SynchronizedCopy(
           await openSession(this.api, this.agentId, key, type, options, {store, initial, create}));
     }
     if (initial !== undefined) await this.create(key, type, initial, options);
     return new SynchronizedCopy(await openSession(this.api, this.agentId, key, type, options));
+  }
+
+  /**
+   * Sends the pending edits of this agent's stores that no copy has open, and reports on each store. Edits that do not
+   * reach the hub within `patienceMs` stay in their store. You can open a store while the call runs.
+   *
+   * @param place In Node, the folder that contains the stores, at any depth. In a browser, the start of their names.
+   *     The default there is all stores.
+   */
+  async sendStored(place = "", {signal}: ReadOptions = {}): Promise<SendReport[]> {
+    const survey = new StoreSurvey(this.api, this.agentId, place);
+    const scope = this.api.transport.scope(signal);
+    try {
+      return await new StoreSender(survey, ({key, kind}) => this.creationOf(key, kind), scope.signal).run();
+    } finally {
+      scope.dispose();
+    }
+  }
+
+  /**
+   * Closes this client's copies of this agent's stores, and removes the stores, for example at logout. It needs no hub.
+   * If a store has unsent edits, it rejects with an `UnsentEditsError` and removes nothing. It also removes nothing if
+   * closing a copy fails. Refused edits are removed with their store, and are listed in its report. A store that
+   * another tab, process or client has open stays, and is reported as "in_use".
+   *
+   * @param place As for `sendStored`.
+   */
+  async clearStores(place = "", {discardUnsent, signal}: ClearOptions = {}): Promise<ClearReport[]> {
+    return clearStores(new StoreSurvey(this.api, this.agentId, place), discardUnsent === true, signal);
+  }
+
+  private creationOf(key: string, type: CopyKind): KeyCreation {
+    return (value, signal) => this.create(key, type, value, {signal});
   }
 
   private async create(key: string, type: CopyKind, initial: unknown, {signal}: ReadOptions): Promise<void> {

@@ -142,6 +142,8 @@ export class CopySession {
     } finally {
       opening.dispose();
     }
+    // Clearing its store can close a copy while it opens.
+    if (this.closing) return;
     const beforeExit = () => void this.close().catch((error: unknown) => transport.warn(String(error)));
     const exit = () => this.warnAboutLoss("the process is exiting; await copy.close() first");
     this.cleanups.push(transport.onClose(() => this.close()), atExit({beforeExit, exit}));

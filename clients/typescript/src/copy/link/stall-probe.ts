@@ -6,7 +6,7 @@ import type {Endpoint} from "../../transport/endpoint.js";
 const PROBE_AFTER_MS = 2000;
 
 /**
- * Tells a slow request from one that a browser holds back, by sending a plain request. An open stream keeps working
+ * Finds out whether a browser holds back a slow request, by sending a plain request. An open stream keeps working
  * while all six connections to its hub are taken. Returns a function that ends the watch.
  */
 export function watchForStall(endpoint: Endpoint, onStall: (error: Error) => void): () => void {

@@ -1,12 +1,12 @@
 // A store in a browser: one IndexedDB database, in which each tab has its own log. The log of a closed tab is an orphan.
 
 import {randomId} from "../../platform/random.js";
-import {Database, resultOf, Tables} from "./database.js";
+import {Database, NAME_PREFIX, resultOf, Tables} from "./database.js";
 import {checkOwner, StoreOwner} from "./format.js";
 import {EncodedRecord, LogAdopted, OpenedLog, Orphan, StoreLog} from "./log.js";
 import {announce, isPresent} from "./presence.js";
 
-interface LogEntry {
+export interface LogEntry {
   id: string;
   /** Identifies the opening that may write the log. */
   writer: string;
@@ -14,16 +14,16 @@ interface LogEntry {
   hasEdits: boolean;
 }
 
-const recordsOf = (id: string, first = 0) => IDBKeyRange.bound([id, first], [id, Infinity]);
-const entriesIn = ({logs}: Tables) => resultOf<LogEntry[]>(logs.getAll());
+export const recordsOf = (id: string, first = 0) => IDBKeyRange.bound([id, first], [id, Infinity]);
+export const entriesIn = ({logs}: Tables) => resultOf<LogEntry[]>(logs.getAll());
 const entryIn = ({logs}: Tables, id: string) => resultOf<LogEntry|undefined>(logs.get(id));
 const newestFirst = (first: LogEntry, second: LogEntry) => second.savedAt - first.savedAt;
 
 /** Continues an orphan. If there is none, it starts a log from the confirmed value of an open tab. */
 export async function openBrowserLog(store: string, owner: StoreOwner): Promise<OpenedLog> {
-  const log = await BrowserLog.create(store);
+  const log = await BrowserLog.create(store, owner);
   try {
-    await log.bindTo(owner);
+    await log.bind();
     const records = await log.adopt();
     log.rememberInTab();
     return records ? {log, records} : {log, records: await log.borrow(), isBorrowed: true};
@@ -39,23 +39,20 @@ class BrowserLog implements StoreLog {
   private id = randomId();
   private exists = false;
 
-  static async create(store: string): Promise<BrowserLog> {
+  static async create(store: string, owner: StoreOwner): Promise<BrowserLog> {
     const writer = randomId();
-    return new BrowserLog(store, writer, await announce(writer));
+    return new BrowserLog(store, owner, writer, await announce(writer));
   }
 
   private constructor(
-      private readonly store: string, private readonly writer: string, private readonly leave: () => void) {
+      private readonly store: string, private readonly owner: StoreOwner, private readonly writer: string,
+      private readonly leave: () => void) {
     this.database = new Database(store);
     this.label = this.database.label;
   }
 
-  bindTo(owner: StoreOwner): Promise<void> {
-    return this.database.transact(async tables => {
-      const stored = await resultOf<StoreOwner|undefined>(tables.owner.get(0));
-      if (stored) return checkOwner(this.label, stored, owner);
-      tables.owner.put(owner, 0);
-    });
+  bind(): Promise<void> {
+    return this.database.transact(tables => this.bindIn(tables));
   }
 
   /** Becomes an orphan's writer, and returns its records. Prefers this tab's log before a reload, then one with edits. */
@@ -96,7 +93,7 @@ class BrowserLog implements StoreLog {
   }
 
   async adoptOrphan(): Promise<Orphan|undefined> {
-    const log = await BrowserLog.create(this.store);
+    const log = await BrowserLog.create(this.store, this.owner);
     try {
       const records = await log.adopt(this.id);
       return records && {log, records, remove: () => log.remove()};
@@ -107,7 +104,10 @@ class BrowserLog implements StoreLog {
 
   async write({index, json, hasEdits}: EncodedRecord): Promise<void> {
     const {id, writer} = this;
-    await this.asWriter(async ({logs, records}) => {
+    await this.asWriter(async tables => {
+      const {logs, records} = tables;
+      // Another tab can clear a store in which this tab has no log yet.
+      if (!this.exists) await this.bindIn(tables);
       if (index === 0) records.delete(recordsOf(id));
       records.put(json, [id, index]);
       logs.put({id, writer, savedAt: Date.now(), hasEdits}, id);
@@ -138,6 +138,12 @@ class BrowserLog implements StoreLog {
     await removed.finally(() => this.database.close());
   }
 
+  private async bindIn({owner}: Tables): Promise<void> {
+    const stored = await resultOf<StoreOwner|undefined>(owner.get(0));
+    if (stored) return checkOwner(this.label, stored, this.owner);
+    owner.put(this.owner, 0);
+  }
+
   private async isWriter(tables: Tables): Promise<boolean> {
     return !this.exists || (await entryIn(tables, this.id))?.writer === this.writer;
   }
@@ -150,6 +156,10 @@ class BrowserLog implements StoreLog {
       throw new LogAdopted("another tab has taken over the log");
     });
   }
+}
+
+export function forgetInTab(store: string): void {
+  inTabStorage(storage => storage.removeItem(NAME_PREFIX + store));
 }
 
 /** A worker has no session storage, and a page can be denied it. */

@@ -1,5 +1,6 @@
 import {FORMAT_VERSION, newerVersion} from "./format.js";
 
+export const NAME_PREFIX = "moaiflow-copy:";
 const TABLES = ["owner", "logs", "records", "damaged"] as const;
 
 export type Tables = Record<typeof TABLES[number], IDBObjectStore>;
@@ -11,14 +12,16 @@ export function resultOf<T>(request: IDBRequest<T>): Promise<T> {
   });
 }
 
+export class DatabaseMissing extends Error {}
+
 /** The IndexedDB database of one store. It connects again after an error, because a browser can close a connection. */
 export class Database {
   readonly name: string;
   readonly label: string;
   private connection: Promise<IDBDatabase>|undefined;
 
-  constructor(store: string) {
-    this.name = `moaiflow-copy:${store}`;
+  constructor(store: string, private readonly ifMissing: "create"|"fail" = "create") {
+    this.name = NAME_PREFIX + store;
     this.label = `the store "${store}"`;
   }
 
@@ -50,9 +53,14 @@ export class Database {
 
   private async connect(): Promise<IDBDatabase> {
     const request = indexedDB.open(this.name, FORMAT_VERSION);
-    request.onupgradeneeded = () => TABLES.forEach(name => request.result.createObjectStore(name));
+    let missing: DatabaseMissing|undefined;
+    request.onupgradeneeded = () => {
+      if (this.ifMissing === "create") return TABLES.forEach(name => request.result.createObjectStore(name));
+      missing = new DatabaseMissing(`${this.label} does not exist`);
+      request.transaction?.abort();
+    };
     const connection = await resultOf(request).catch((error: Error) => {
-      throw error.name === "VersionError" ? newerVersion(this.label) : error;
+      throw error.name === "VersionError" ? newerVersion(this.label) : missing ?? error;
     });
     connection.onversionchange = () => this.close();
     return connection;

@@ -8,7 +8,7 @@ import {randomId} from "../../platform/random.js";
 import {lockFolder, Unlock} from "./folder-lock.js";
 import type {EncodedRecord, OpenedLog, StoreLog} from "./log.js";
 
-const FILE_NAME = "typescript.store";
+export const FILE_NAME = "typescript.store";
 const CHECKSUM_LENGTH = 16;
 
 const files = () => nodeModule("node:fs/promises");
@@ -19,11 +19,22 @@ export async function openFolderLog(given: string): Promise<OpenedLog> {
   if (!unlock) throw inUse(folder);
   const log = new FolderLog(folder, unlock);
   try {
-    return {log, ...await log.read()};
+    return {log, ...await readLogFile(folder)};
   } catch (error) {
     await log.close();
     throw error;
   }
+}
+
+export async function readLogFile(folder: string): Promise<{records: string[], isDamaged: boolean}> {
+  const text = await unlessAbsent(files().readFile(nodeModule("node:path").join(folder, FILE_NAME), "utf8"));
+  if (text === undefined) return {records: [], isDamaged: false};
+  const lines = text.split("\n");
+  const torn = lines.pop() as string;
+  const broken = lines.findIndex(line => !isIntact(line));
+  // A kill can tear the last line. It cannot tear the first, or turn a line break into another character.
+  const isDamaged = broken >= 0 || lines.length === 0 || isIntact(torn.slice(0, -1));
+  return {records: lines.slice(0, broken < 0 ? undefined : broken).map(recordIn), isDamaged};
 }
 
 class FolderLog implements StoreLog {
@@ -35,17 +46,6 @@ class FolderLog implements StoreLog {
   constructor(private readonly folder: string, private readonly unlock: Unlock) {
     this.label = `the store in ${folder}`;
     this.path = nodeModule("node:path").join(folder, FILE_NAME);
-  }
-
-  async read(): Promise<{records: string[], isDamaged: boolean}> {
-    const text = await unlessAbsent(files().readFile(this.path, "utf8"));
-    if (text === undefined) return {records: [], isDamaged: false};
-    const lines = text.split("\n");
-    const torn = lines.pop() as string;
-    const broken = lines.findIndex(line => !isIntact(line));
-    // A kill can tear the last line. It cannot tear the first, or turn a line break into another character.
-    const isDamaged = broken >= 0 || lines.length === 0 || isIntact(torn.slice(0, -1));
-    return {records: lines.slice(0, broken < 0 ? undefined : broken).map(recordIn), isDamaged};
   }
 
   async write({index, json}: EncodedRecord): Promise<void> {
@@ -63,7 +63,7 @@ class FolderLog implements StoreLog {
     } else {
       await files().copyFile(this.path, aside);
       await sync(aside, "r+");
-      await this.replace((await this.read()).records.slice(0, keptCount));
+      await this.replace((await readLogFile(this.folder)).records.slice(0, keptCount));
     }
     return aside;
   }
@@ -121,7 +121,7 @@ async function createFolder(folder: string): Promise<string> {
 }
 
 /** Makes the names in a folder durable. Windows has no such call. */
-async function syncFolder(folder: string): Promise<void> {
+export async function syncFolder(folder: string): Promise<void> {
   if (nodeModule("node:process").platform !== "win32") await sync(folder, "r");
 }
 
@@ -130,7 +130,7 @@ async function sync(path: string, flags: string): Promise<void> {
   await handle.sync().finally(() => handle.close());
 }
 
-async function unlessAbsent<T>(call: Promise<T>): Promise<T|undefined> {
+export async function unlessAbsent<T>(call: Promise<T>): Promise<T|undefined> {
   try {
     return await call;
   } catch (error) {

@@ -5,8 +5,8 @@ import type {StoredSession} from "./stored-session.js";
 const stores = new Map<string, LocalStore>();
 
 /**
- * What this program does with one store, across all of its clients. The store's lock cannot tell a copy that is closing
- * from one that stays open. An instance exists only during a turn, and while the store has copies.
+ * This program's use of one store, across all of its clients. The store's lock does not show whether its holder is
+ * closing. An instance exists only during a turn, and while the store has copies.
  */
 export class LocalStore {
   /** Each copy stays until it has released the store, and has left the hub. */
@@ -39,14 +39,41 @@ export class LocalStore {
     return done;
   }
 
-  private constructor(private readonly name: string) {}
+  /** Runs `work` in the turns of several stores. It queues for all of them at once, so two calls cannot deadlock. */
+  static async inTurns<T>(
+      names: readonly string[], signal: AbortSignal|undefined, work: (stores: LocalStore[]) => Promise<T>): Promise<T> {
+    let endTurns = () => {};
+    const ended = new Promise<void>(resolve => endTurns = resolve);
+    const begin = (name: string) => new Promise<LocalStore>((resolve, reject) => {
+      const hold = (store: LocalStore) => {
+        resolve(store);
+        return ended;
+      };
+      LocalStore.inTurn(name, signal, hold).catch(reject);
+    });
+    return Promise.all(names.map(begin)).then(work).finally(endTurns);
+  }
+
+  private constructor(readonly name: string) {}
 
   /** The copies that will release the store without a further call of the program. */
   get leaving(): StoredSession[] {
     return [...this.sessions].filter(session => session.isLeaving);
   }
 
+  /** The leaving copies that no longer take edits. */
+  get closing(): StoredSession[] {
+    return [...this.sessions].filter(session => !session.acceptsEdits);
+  }
+
+  /** A copy that has the store, and is not closing. */
+  get holder(): StoredSession|undefined {
+    return [...this.sessions].find(session => session.acceptsEdits);
+  }
+
+  /** Call it before you open the copy. */
   add(session: StoredSession): void {
+    session.connectAfter(this.leaving);
     this.sessions.add(session);
     void session.gone.then(() => {
       this.sessions.delete(session);

@@ -33,7 +33,6 @@ export async function openStoredSession(
   return LocalStore.inTurn(canonicalName(store), signal, async local => {
     await abortable(Promise.all(local.leaving.map(session => session.handOver())), signal);
     const session = await restoreSession(api, owner, store, value, create);
-    session.connectAfter(local.leaving);
     local.add(session);
     await session.open(signal);
     return session;

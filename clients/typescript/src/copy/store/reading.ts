@@ -5,6 +5,7 @@ import {parse} from "../../json-parser.js";
 import type {PolicyMessage} from "../state/messages.js";
 import {applyPatch, Step} from "../state/patch.js";
 import type {Maybe} from "../values/tree.js";
+import type {LogData} from "./catalog.js";
 import {checkOwner, EarlierId, FORMAT_VERSION, newerVersion} from "./format.js";
 import type {Progress, RefusedEdit, StoredEdit, StoreOwner, StoreRecord} from "./format.js";
 import type {OpenedLog} from "./log.js";
@@ -53,14 +54,20 @@ export class Contents {
   }
 }
 
-/** Throws a `StoreError` if the store is not the owner's or is damaged. A damaged store is repaired first. */
-export async function readContents(
-    {log, records, isDamaged, isBorrowed}: OpenedLog, owner: StoreOwner): Promise<Contents> {
+export interface Replayed {
+  /** If the log is damaged, it can have a part of the first unreadable record. */
+  contents: Contents;
+  readableCount: number;
+  isDamaged: boolean;
+}
+
+/** Throws a `StoreError` if the log is not the owner's, or is a newer client's. */
+export function replay(label: string, {records, isDamaged = false}: LogData, owner: StoreOwner): Replayed {
   const contents = new Contents();
   const unreadable = records.findIndex((json, index) => {
     try {
       const record = parse(json, true) as unknown as StoreRecord;
-      if (index === 0) checkHeader(log.label, record, owner);
+      if (index === 0) checkHeader(label, record, owner);
       contents.apply(record);
       return record.index !== index;
     } catch (error) {
@@ -68,13 +75,30 @@ export async function readContents(
       return true;
     }
   });
-  if (isBorrowed) {
+  if (unreadable < 0) return {contents, readableCount: records.length, isDamaged};
+  return {contents, readableCount: unreadable, isDamaged: true};
+}
+
+/** Returns undefined if the first record is missing or unreadable. */
+export function ownerIn([first = ""]: readonly string[]): StoreOwner|undefined {
+  try {
+    return (parse(first, true) as unknown as StoreRecord).header?.owner;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Throws like {@link replay}, and also if the store is damaged. A damaged store is repaired first. */
+export async function readContents(opened: OpenedLog, owner: StoreOwner): Promise<Contents> {
+  const {log} = opened;
+  const {contents, readableCount, isDamaged} = replay(log.label, opened, owner);
+  if (opened.isBorrowed) {
     contents.edits.clear();
     contents.refused.clear();
-    return unreadable < 0 ? contents : new Contents();
+    return isDamaged ? new Contents() : contents;
   }
-  if (unreadable < 0 && !isDamaged) return contents;
-  const place = await log.setAside(unreadable < 0 ? records.length : unreadable);
+  if (!isDamaged) return contents;
+  const place = await log.setAside(readableCount);
   throw new StoreError(
       "damaged",
       `${log.label} is damaged, so edits of "${owner.key}" may be missing; ` +

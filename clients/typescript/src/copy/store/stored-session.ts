@@ -30,6 +30,8 @@ export class StoredSession extends CopySession {
   override readonly isStored = true;
   /** Resolves once the copy has stopped, has released its store, and has told the hub. */
   readonly gone: Promise<unknown>;
+  /** Whether the copy exists only to send the store's edits. It gives way to a copy of the program. */
+  isTemporary = false;
   private readonly stopped = new Promise<void>(resolve => onAbort(this.running.signal, resolve));
   private predecessorsGone: Promise<unknown> = Promise.resolve();
   private readonly ledger: Ledger;
@@ -44,7 +46,7 @@ export class StoredSession extends CopySession {
   private released: Promise<void>|undefined;
 
   constructor(
-      api: Api, private readonly owner: StoreOwner, private readonly log: StoreLog, contents: Contents,
+      api: Api, readonly owner: StoreOwner, private readonly log: StoreLog, contents: Contents,
       private readonly create: KeyCreation) {
     super(api, owner.agent, new CopyState(owner.key, owner.kind));
     this.ledger = new Ledger(this.state, this.outbox, this.id, contents, thisMoment());
@@ -56,7 +58,16 @@ export class StoredSession extends CopySession {
 
   /** Whether the copy will release its store without a further call of the program. */
   get isLeaving(): boolean {
-    return !this.acceptsEdits;
+    return !this.acceptsEdits || this.isTemporary;
+  }
+
+  belongsTo({transport}: Api): boolean {
+    return transport === this.api.transport;
+  }
+
+  closeWithoutSending(): Promise<void> {
+    this.stop(this.closed);
+    return this.close();
   }
 
   /** Earlier copies of the store may have this copy's ID, so the hub must suspend them before it opens this one. */
@@ -145,7 +156,8 @@ export class StoredSession extends CopySession {
     await this.released;
     // If the hub refuses the copy for good, the program must still be able to read the edits in its store.
     if (this.state.pending.length + this.refusedEdits.length === 0) this.throwIfFailed();
-    if (this.released && !signal.aborted) this.warn(`${this.label} has stopped: ${String(this.running.signal.reason)}`);
+    if (!this.released || signal.aborted || this.isTemporary) return;
+    this.warn(`${this.label} has stopped: ${String(this.running.signal.reason)}`);
   }
 
   protected override noteOpened(): void {
