@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import unittest
 import unittest.mock
 from pathlib import Path
@@ -61,7 +62,7 @@ class Scenarios:
     def __init_subclass__(cls):
         super().__init_subclass__()
         for name, scenario in load_scenarios():
-            if cls.features.issuperset(scenario.pop("needs", [])):
+            if cls.features.issuperset(scenario.pop("needs", [])) and cls.can_play(scenario):
                 assert not hasattr(cls, name), f"two scenarios are named {name}"
 
                 def test(self, scenario=scenario):
@@ -69,6 +70,10 @@ class Scenarios:
 
                 needs_real_time = scenario.keys() & {"cluster", "patience_ms", "timeout_ms"}
                 setattr(cls, name, pytest.mark.real_time(test) if needs_real_time else test)
+
+    @staticmethod
+    def can_play(scenario):
+        return True
 
     def play(self, steps, addresses=("proxy 0",), cluster=False, patience_ms=PATIENCE_MS, timeout_ms=PATIENCE_MS):
         with contextlib.ExitStack() as stack:
@@ -89,16 +94,19 @@ class Scenarios:
             player = Steps(driver, hubs, proxies)
             for index in range(len(hubs)):
                 player.expect("", has={"swarm": "default"}, hub=index)
-            for number, step in enumerate(steps, 1):
-                try:
-                    player.perform(step)
-                except (AssertionError, RuntimeError, OSError) as error:
-                    self.fail(f"step {number}, {json.dumps(step)}: {error}\nThe driver's log:\n{log.read_text()}")
+            self.perform(player, steps, log)
             self.assertEqual([fault for proxy in proxies for fault in proxy.unused_faults()], [])
+
+    def perform(self, player, steps, log):
+        for number, step in enumerate(steps, 1):
+            try:
+                player.perform(step)
+            except (AssertionError, RuntimeError, OSError) as error:
+                self.fail(f"step {number}, {json.dumps(step)}: {error}\nThe driver's log:\n{log.read_text()}")
 
 
 class TypeScript(Scenarios, unittest.TestCase):
-    features = frozenset({"worker", "give_back", "cancel_retries"})
+    features = frozenset({"worker", "give_back", "cancel_retries", "late_calls"})
 
     @classmethod
     def setUpClass(cls):
@@ -110,15 +118,29 @@ class TypeScript(Scenarios, unittest.TestCase):
 
 
 class SyncPython(Scenarios, unittest.TestCase):
-    features = frozenset({"worker", "cancel_retries"})
+    features = frozenset({"worker", "cancel_retries", "late_calls"})
     command = (sys.executable, "-B", str(HERE / "drivers" / "python_sync.py"))
 
 
 class AsyncPython(Scenarios, unittest.TestCase):
-    features = frozenset({"worker", "give_back", "cancel_retries"})
+    features = frozenset({"worker", "give_back", "cancel_retries", "late_calls"})
     command = (sys.executable, "-B", str(HERE / "drivers" / "python_async.py"))
 
 
 class Swift(Scenarios, unittest.TestCase):
     features = frozenset({"cancel_retries"})
     command = (os.environ.get("SCENARIO_SWIFT_DRIVER"),)
+
+
+class EmbeddedSwift(Scenarios, unittest.TestCase):
+    """A swarm in the driver's memory. It has no hub and no proxy, so it plays only scripts of transactions."""
+
+    @staticmethod
+    def can_play(scenario):
+        return scenario.keys() == {"steps"} and all("transact" in step for step in scenario["steps"])
+
+    def play(self, steps):
+        with tempfile.TemporaryDirectory() as folder:
+            log = Path(folder, "driver.log")
+            with contextlib.closing(DriverProcess([*Swift.command, "embedded"], os.environ, str(log))) as driver:
+                self.perform(Steps(driver, [], []), steps, log)

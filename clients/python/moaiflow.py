@@ -80,6 +80,7 @@ from collections.abc import Callable, Collection, Container, Generator, Hashable
 from contextlib import AbstractContextManager
 from copy import deepcopy
 from dataclasses import KW_ONLY, dataclass, field, replace
+from enum import Enum, auto
 from json.encoder import encode_basestring
 from pathlib import Path
 from types import CodeType, FrameType, UnionType
@@ -91,8 +92,8 @@ __all__ = [
     "EditOutcome", "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory",
     "MemoryReader", "MergeConflict", "MergeRule", "Merged", "NotTheHub", "PendingChange", "PolicyReport",
     "PreparedChange", "Reading", "RefusedEdit", "Resolution", "SchemaViolation", "State", "StateReader", "StateVersion",
-    "StoreError", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Transaction",
-    "Unreachable", "UnsentEdits", "WaitEnded", "Work", "Written", "ballot", "policy_for",
+    "StoreError", "StoreReport", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted",
+    "Transaction", "Unreachable", "UnsentEdits", "WaitEnded", "Work", "Written", "ballot", "policy_for",
 ]
 
 
@@ -1868,6 +1869,8 @@ class HubError(_PrintableError):
         self._was_retried = False
         # Whether the write may have been applied despite this error. It must then not be repeated under a new id.
         self._may_have_applied = _reports_applied_write(problem)
+        # Whether the hub refused a token from a function, which may later return a valid one.
+        self._awaits_token = False
         location = f"{self.field}: " if self.field and self.field not in self.detail else ""
         super().__init__(f"{status} {self.code}: {location}{self.detail}" + (f" ({request})" if request else ""))
 
@@ -1987,11 +1990,11 @@ class _EditTooLarge(EditRejected, ValueError):
 
 
 class StoreError(_PrintableError):
-    """The store of a synchronized copy cannot be opened or saved."""
+    """The store of a synchronized copy cannot be opened, saved or removed."""
 
     def __init__(self, code: str, detail: str) -> None:
         super().__init__(code, detail)
-        # One of store_locked, store_mismatch, store_too_new, store_damaged and store_failed.
+        # One of store_locked, store_mismatch, store_too_new, store_damaged, store_failed and store_unsent.
         self.code = code
         self.detail = detail
 
@@ -2042,7 +2045,9 @@ def _reports_applied_write(problem: dict[str, JSON]) -> bool:
 
 def _is_transient(error: HubError | Unreachable) -> bool:
     """Whether the same request may succeed later. Only the hub itself can reject a request for good."""
-    return isinstance(error, (NotTheHub, Unreachable)) or error.status in (408, 429) or error.status >= 500
+    if isinstance(error, (NotTheHub, Unreachable)):
+        return True
+    return error.status in (408, 429) or error.status >= 500 or error._awaits_token
 
 
 def _failure_reason(error: BaseException) -> str:
@@ -5080,6 +5085,13 @@ class _TokenUnavailable(ConnectionError):
     """The token function has raised, or has not returned in time."""
 
 
+def _token_problem(error: Exception | None) -> str | None:
+    """Says why a request has failed, if that is because the token function has not supplied a valid token."""
+    if isinstance(error, HubError):
+        return error.detail if error._awaits_token else None
+    return str(error.__cause__) if error and isinstance(error.__cause__, _TokenUnavailable) else None
+
+
 @dataclass(eq=False)
 class _Credential:
     """One result of the function. Its identity tells it from an equal later result."""
@@ -5124,6 +5136,11 @@ class _TokenSource:
             if self.current is refused:
                 self.current = None
         return True
+
+    def note_rejection(self, error: Exception) -> None:
+        """Marks a 401 as temporary if another token can follow."""
+        if isinstance(error, HubError):
+            error._awaits_token = error.status == 401 and self.function is not None
 
     def has_expired_in_wait(self, error: HubError) -> bool:
         """Whether the hub had accepted the new token of a long poll, so that its 401 is not a second refusal."""
@@ -5306,7 +5323,9 @@ class _AttemptFailed(Exception):
             parts.append("check that 'moai-flow serve' is running at that address")
             if _might_expect_proxy(endpoint.host):
                 parts.append("the client ignores HTTP_PROXY and HTTPS_PROXY")
-        return Unreachable(f"{method} {endpoint.url}{path}: {'; '.join(parts)}")
+        unreachable = Unreachable(f"{method} {endpoint.url}{path}: {'; '.join(parts)}")
+        unreachable.__cause__ = error
+        return unreachable
 
 
 def _conflict_pauses() -> Iterator[float]:
@@ -6388,6 +6407,407 @@ class _Executor:
             job()
 
 
+# _store_lock.py: The lock of a copy's store. Other processes are refused at once, and this process hands it from copy
+# to copy.
+
+# The most seconds to wait for a holder that is opening or closing.
+_HANDOVER_TIMEOUT = 30.0
+# The seconds in which an open holder may still begin to close, because its `close` was only scheduled. A higher value
+# delays the error for a store that stays open.
+_HANDOVER_GRACE = 0.5
+
+
+class _HolderPhase(Enum):
+    OPENING = auto()
+    OPEN = auto()
+    CLOSING = auto()
+
+
+class _LockOutcome(Enum):
+    TAKEN = auto()
+    IN_USE = auto()
+    # The previous holder has deleted the lock's file, so the caller must start again.
+    REMOVED = auto()
+
+
+@dataclass
+class _LockHolders:
+    """The locks of one process, by device and inode. `changed` also guards their phases."""
+
+    changed: threading.Condition = field(default_factory=threading.Condition)
+    by_file: dict[tuple[int, int], _StoreLock] = field(default_factory=dict)
+
+
+# By process, because a fork copies neither the store locks nor the holder of a mutex.
+_LOCK_HOLDERS: dict[int, _LockHolders] = {}
+
+
+class _StoreLock:
+    """One thread acquires and releases it, and any thread reports the phase of its holder.
+
+    A holder that `is_brief` only sends or removes the store. It counts as closing from the start, waits only for
+    holders that are closing, and does not hurry them.
+    """
+
+    def __init__(self, path: Path, *, is_brief: bool) -> None:
+        self._path = path
+        self._is_brief = is_brief
+        self._holders = _LOCK_HOLDERS.setdefault(os.getpid(), _LockHolders())
+        self._file: io.FileIO | None = None
+        self._identity = (0, 0)
+        self._phase = _HolderPhase.CLOSING if is_brief else _HolderPhase.OPENING
+        self._opened_at = 0.0
+        self._is_cancelled = False
+        self._waiters: set[_StoreLock] = set()
+        # Another thread calls it when `is_wanted` has become true.
+        self.on_wanted: Callable[[], None] = lambda: None
+
+    @property
+    def is_wanted(self) -> bool:
+        """Whether the holder is closing, and a copy waits to continue with the store."""
+        return bool(self._waiters)
+
+    def note_open(self) -> None:
+        with self._holders.changed:
+            if self._phase is _HolderPhase.OPENING:
+                self._phase = _HolderPhase.OPEN
+                self._opened_at = time.monotonic()
+                self._holders.changed.notify_all()
+
+    def note_closing(self) -> None:
+        with self._holders.changed:
+            self._phase = _HolderPhase.CLOSING
+            self._holders.changed.notify_all()
+
+    def cancel(self) -> None:
+        """Ends the wait of `acquire`."""
+        self._is_cancelled = True
+        self.note_closing()
+
+    def acquire(self) -> _LockOutcome:
+        """The caller must call `release` after any outcome, and after OSError."""
+        import fcntl  # The rest of the client also works on systems without it.
+
+        try:
+            self._file = io.FileIO(self._path, "a")
+            _store_locks().add(self._file)
+            opened = os.fstat(self._file.fileno())
+            self._identity = opened.st_dev, opened.st_ino
+            if not self._wait_for_turn():
+                return _LockOutcome.IN_USE
+            fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return _LockOutcome.TAKEN if os.path.samestat(opened, self._path.stat()) else _LockOutcome.REMOVED
+        except BlockingIOError:
+            return _LockOutcome.IN_USE
+        except FileNotFoundError:
+            return _LockOutcome.REMOVED
+
+    def release(self) -> None:
+        file, self._file = self._file, None
+        if file is None:
+            return
+        import fcntl
+
+        with file:
+            # A child that has just been forked may still have the file open.
+            with contextlib.suppress(OSError):
+                fcntl.flock(file, fcntl.LOCK_UN)
+            # Until the file is closed, no other file can get its inode.
+            with self._holders.changed:
+                if self._holders.by_file.get(self._identity) is self:
+                    del self._holders.by_file[self._identity]
+                    self._holders.changed.notify_all()
+
+    def _wait_for_turn(self) -> bool:
+        """Returns whether no other holder in this process is left."""
+        started = time.monotonic()
+        with contextlib.ExitStack() as requests:
+            while True:
+                with self._holders.changed:
+                    holder = self._holders.by_file.setdefault(self._identity, self)
+                    if holder is self:
+                        return True
+                    remaining = self._wait_end(holder, started) - time.monotonic()
+                    if remaining <= 0 or self._is_cancelled:
+                        return False
+                    if self._is_brief or holder._phase is not _HolderPhase.CLOSING or self in holder._waiters:
+                        self._holders.changed.wait(remaining)
+                        continue
+                    holder._waiters.add(self)
+                    requests.callback(holder._waiters.discard, self)
+                # It takes the lock of the holder's copy, under which that copy reports its phase.
+                holder.on_wanted()
+
+    def _wait_end(self, holder: _StoreLock, started: float) -> float:
+        latest = started + _HANDOVER_TIMEOUT
+        if holder._phase is _HolderPhase.CLOSING:
+            return latest
+        if self._is_brief:
+            return started
+        if holder._phase is _HolderPhase.OPENING:
+            return latest
+        return min(latest, max(started, holder._opened_at) + _HANDOVER_GRACE)
+
+
+@functools.cache
+def _store_locks() -> weakref.WeakSet[io.FileIO]:
+    """A forked child closes these files, so that it does not keep its parent's stores locked."""
+    locks: weakref.WeakSet[io.FileIO] = weakref.WeakSet()
+
+    def close_all() -> None:
+        for lock in locks:
+            lock.close()
+
+    os.register_at_fork(after_in_child=close_all)
+    return locks
+
+
+# _store_file.py: The files of a copy's store: a lock, and a log of records with checksums
+# (docs/internals/CopyStores.md).
+
+_STORE_VERSION = 1
+_STORE_LOG = "python-copy.log"
+_STORE_LOCK = "python-copy.lock"
+# The temporary files that remain if the process is killed during a rewrite.
+_STORE_DRAFTS = re.compile(r"(python-copy|damaged-[0-9a-f]{8})\.new")
+_DAMAGED_LOGS = re.compile(r"damaged-[0-9a-f]{8}\.log")
+# How often an opening starts again because the store was removed meanwhile.
+_MAX_LOCK_ATTEMPTS = 10
+# The bytes that may follow even a small first record. Fewer mean more rewrites, and more mean a slower opening.
+_MIN_LOG_BYTES = 1 << 20
+_CHECKSUM_FORMAT = b"%08x "
+_CHECKSUM_BYTES = len(_CHECKSUM_FORMAT % 0)
+
+
+class _StoreFile:
+    """Its methods block, and one thread uses it at a time.
+
+    `owner` is None if the log does not name one. A user that `is_brief` only sends or removes an existing store.
+    """
+
+    def __init__(
+        self, folder: str | os.PathLike[str], owner: dict[str, JSON] | None, *, is_brief: bool = False
+    ) -> None:
+        self.folder = _store_folder(folder)
+        self.owner = owner
+        self.is_brief = is_brief
+        self.lock = _StoreLock(self.folder / _STORE_LOCK, is_brief=is_brief)
+        self._path = self.folder / _STORE_LOG
+        # Each checksum starts from the previous one, so a missing or repeated record is damage too.
+        self._checksum = 0
+        self._size = 0
+        self._first_size = 0
+
+    @property
+    def needs_rewrite(self) -> bool:
+        return not self._size or self._size - self._first_size > max(self._first_size, _MIN_LOG_BYTES)
+
+    @property
+    def has_log(self) -> bool:
+        return os.path.isfile(self._path)
+
+    def open(self) -> list[dict[str, JSON]]:
+        """Locks the store, and returns its records. The caller must call `close`, also after StoreError."""
+        with self._reporting("opened"):
+            if self.take_lock() and self._path.exists():
+                return self._read_and_repair()
+        if self.is_brief:
+            raise self.error("store_failed", "was removed before its edits were sent")
+        return []
+
+    def take_lock(self) -> bool:
+        """Returns False if the user is brief and the folder is gone. The caller must call `close` in any case."""
+        with self._reporting("opened"):
+            for _ in range(_MAX_LOCK_ATTEMPTS):
+                if not self.is_brief:
+                    _create_folder(self.folder)
+                elif not self.folder.is_dir():
+                    return False
+                outcome = self.lock.acquire()
+                if outcome is _LockOutcome.TAKEN:
+                    return True
+                if outcome is _LockOutcome.IN_USE:
+                    break
+                self.lock.release()
+        raise self.error("store_locked", "is in use; close the other copy, or use another folder")
+
+    def close(self) -> None:
+        self.lock.release()
+
+    def error(self, code: str, problem: str) -> StoreError:
+        name = "the store" if self.owner is None else f"the store of {self.owner['key']}"
+        return StoreError(code, f"{name} in {self.folder} {problem}")
+
+    @contextlib.contextmanager
+    def _reporting(self, action: str) -> Iterator[None]:
+        try:
+            yield
+        except OSError as error:
+            raise self.error("store_failed", f"cannot be {action} ({error}); check the folder and its disk") from error
+
+    def read_owner(self) -> dict[str, JSON] | None:
+        """The owner that the log names, if it is readable. It needs no lock, because a rewrite is atomic."""
+        if not self.has_log:
+            return None
+        with self._reporting("read"), contextlib.suppress(FileNotFoundError), open(self._path, "rb") as file:
+            self._checksum = 0
+            header = self._parse(file.readline().removesuffix(b"\n")) or {}
+            owner = header.get("owner")
+            if isinstance(owner, dict) and owner.keys() >= {"swarm", "agent", "key", "kind"}:
+                return owner
+        return None
+
+    def read(self) -> list[dict[str, JSON]]:
+        """Returns the records of a locked store. Unlike `open`, it changes nothing, also if the log is damaged."""
+        with self._reporting("read"):
+            if not self.has_log:
+                return []
+            records, is_intact = self._parse_log(self._path.read_bytes())
+        if not is_intact:
+            raise self.error("store_damaged", "is damaged, so edits may be missing")
+        return records
+
+    def damaged_logs(self) -> list[Path]:
+        """The logs that earlier openings have set aside."""
+        with self._reporting("read"):
+            return self._files(_DAMAGED_LOGS)
+
+    def remove(self) -> None:
+        """Deletes the files of a locked store. The log goes late, so that an interrupted removal keeps the owner."""
+        with self._reporting("removed"):
+            for path in [*self._files(_STORE_DRAFTS), *self._files(_DAMAGED_LOGS), self._path]:
+                path.unlink(missing_ok=True)
+            _sync_path(self.folder)
+            (self.folder / _STORE_LOCK).unlink()
+
+    def _files(self, names: re.Pattern[str]) -> list[Path]:
+        return sorted(path for path in self.folder.iterdir() if names.fullmatch(path.name) and path.is_file())
+
+    def append(self, record: dict[str, JSON]) -> None:
+        size = self._size
+        # After a failure, the end of the log is unknown.
+        self._size = 0
+        line = self._line(record)
+        with open(self._path, "r+b") as file:
+            file.seek(size)
+            file.write(line)
+            file.flush()
+            _sync_to_disk(file.fileno())
+        self._size = size + len(line)
+
+    def rewrite(self, record: dict[str, JSON]) -> None:
+        self._size = 0
+        self._checksum = 0
+        line = self._line({"version": _STORE_VERSION, "owner": self.owner} | record)
+        _replace_file(self._path, line)
+        self._size = len(line)
+        self._first_size = len(line)
+
+    def _line(self, record: dict[str, JSON]) -> bytes:
+        body = _encode_json(record)
+        self._checksum = zlib.crc32(body, self._checksum)
+        return _CHECKSUM_FORMAT % self._checksum + body + b"\n"
+
+    def _parse_log(self, content: bytes) -> tuple[list[dict[str, JSON]], bool]:
+        """The readable records, and whether the log is intact."""
+        self._checksum = 0
+        self._size = 0
+        *lines, tail = content.split(b"\n")
+        records: list[dict[str, JSON]] = []
+        for line in lines:
+            if (record := self._parse(line)) is None:
+                break
+            if not records:
+                self._check_header(record)
+                self._first_size = len(line) + 1
+            records.append(record)
+            self._size += len(line) + 1
+        # A kill can cut the last record short, but cannot put another byte in place of its line break.
+        return records, bool(records) and len(records) == len(lines) and self._parse(tail[:-1]) is None
+
+    def _read_and_repair(self) -> list[dict[str, JSON]]:
+        content = self._path.read_bytes()
+        records, is_intact = self._parse_log(content)
+        if is_intact:
+            self._drop_unread()
+            return records
+        aside = self.folder / f"damaged-{hashlib.sha256(content).hexdigest()[:8]}.log"
+        _replace_file(aside, content)
+        self._drop_unread()
+        raise self.error(
+            "store_damaged", f"is damaged after {self._size} of {len(content)} bytes, so edits may be missing; the "
+            f"whole file is kept as {aside}; open the copy again to continue with the readable part")
+
+    def _parse(self, line: bytes) -> dict[str, JSON] | None:
+        body = line[_CHECKSUM_BYTES:]
+        checksum = zlib.crc32(body, self._checksum)
+        with contextlib.suppress(ValueError):
+            if line.startswith(_CHECKSUM_FORMAT % checksum) and isinstance(record := json.loads(body), dict):
+                self._checksum = checksum
+                return record
+        return None
+
+    def _check_header(self, record: dict[str, JSON]) -> None:
+        if (version := record.get("version")) != _STORE_VERSION:
+            raise self.error(
+                "store_too_new", f"has version {version}, but this client reads {_STORE_VERSION}; upgrade moaiflow")
+        if (owner := record.get("owner")) != self.owner:
+            raise self.error("store_mismatch", f"belongs to another copy, {owner}; give each copy its own folder")
+
+    def _drop_unread(self) -> None:
+        """It also flushes the rest, which a killed process may have left in the system's cache."""
+        if self._size:
+            os.truncate(self._path, self._size)
+            _sync_path(self._path)
+        else:
+            self._path.unlink()
+        _sync_path(self.folder)
+
+
+def _store_folder(folder: str | os.PathLike[str]) -> Path:
+    if not os.fspath(folder):
+        raise ValueError("the store cannot be empty; name a folder")
+    return Path(folder).expanduser().absolute()
+
+
+def _create_folder(folder: Path) -> None:
+    if not folder.is_dir():
+        _create_folder(folder.parent)
+        folder.mkdir(exist_ok=True)
+        _sync_path(folder.parent)
+
+
+def _replace_file(path: Path, content: bytes) -> None:
+    draft = path.with_suffix(".new")
+    try:
+        with open(draft, "wb", opener=functools.partial(os.open, mode=0o600)) as file:
+            file.write(content)
+            file.flush()
+            _sync_to_disk(file.fileno())
+        draft.replace(path)
+    finally:
+        draft.unlink(missing_ok=True)
+    _sync_path(path.parent)
+
+
+def _sync_path(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        _sync_to_disk(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def _sync_to_disk(descriptor: int) -> None:
+    os.fsync(descriptor)
+    if sys.platform == "darwin":
+        import fcntl
+
+        # There, fsync leaves the data in the drive's cache. Some file systems lack this call.
+        with contextlib.suppress(OSError):
+            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+
+
 # _copy_changes.py: The changes that a synchronized copy reports, and the bounded queue in which they wait for a reader.
 
 _MAX_QUEUED_CHANGES = 1000
@@ -6452,62 +6872,6 @@ def _combine_changes(changes: list[CopyChange], before: JSON, after: JSON) -> Co
         lost=[loss for change in changes for loss in change.lost][-_MAX_LOST_EDITS:],
         rejection=next((change.rejection for change in changes if change.rejection), None),
         combined=[part for change in changes for part in change.combined][-_MAX_COMBINED_PARTS:])
-
-
-# _copy_status.py: The records in which a synchronized copy describes its connection and its undelivered edits.
-
-@dataclass(frozen=True)
-class CopyStatus:
-    """The state of a synchronized copy, from its `status` or `on_status`."""
-
-    connected: bool
-    # The edits that the hub has not decided yet.
-    pending_edits: int
-    # The edits that are not on disk yet. It is 0 without a store.
-    unsaved_edits: int
-    # Why the copy has stopped, cannot save, or waits for room in the swarm.
-    error: Exception | None
-
-
-@dataclass(frozen=True)
-class UnsentEdits:
-    """The edits of a copy that have no outcome. The hub may have applied those whose response was lost."""
-
-    count: int
-    # The value with and without the edits. Both are plain JSON, also for a typed copy.
-    value: JSON
-    confirmed: JSON
-
-
-@dataclass(frozen=True)
-class RefusedEdit:
-    """The edits of one rejection, which a store keeps until you pass `id` to `discard_refused`."""
-
-    id: int
-    # With `outcome_unknown`, the hub may have applied the edits.
-    code: str
-    detail: str
-    conflict_id: int | None
-    # As in `EditRejected`.
-    patch: list[dict[str, JSON]]
-    operations: list[Operation]
-
-
-class _StatusQueue:
-    """Has the current status if its reader has not seen it, so a slow reader skips some. The caller locks."""
-
-    def __init__(self, current: Callable[[], CopyStatus]) -> None:
-        self._current = current
-        self._seen = current()
-
-    def __bool__(self) -> bool:
-        return self._current() != self._seen
-
-    def take(self) -> CopyStatus | None:
-        if not self:
-            return None
-        self._seen = self._current()
-        return self._seen
 
 
 # _operations.py: Turns an edited counter, set, map or register into operations, and applies operations to a frozen
@@ -6593,6 +6957,78 @@ def _by_identity(elements: list[JSON]) -> dict[object, JSON]:
 def _element_identity(element: JSON) -> object:
     """Python considers True, 1 and 1.0 equal, but the hub does not."""
     return element if type(element) in _PLAIN_ELEMENTS else _canonical_json(element)
+
+
+# _copy_status.py: The records in which a synchronized copy describes its connection and its undelivered edits.
+
+@dataclass(frozen=True)
+class CopyStatus:
+    """The state of a synchronized copy, from its `status` or `on_status`."""
+
+    connected: bool
+    # The edits that the hub has not decided yet.
+    pending_edits: int
+    # The edits that are not on disk yet. It is 0 without a store.
+    unsaved_edits: int
+    # Why the copy has stopped, cannot save, or waits for a valid token or for room in the swarm.
+    error: Exception | None
+
+
+@dataclass(frozen=True)
+class UnsentEdits:
+    """The edits of a copy that have no outcome. The hub may have applied those whose response was lost."""
+
+    count: int
+    # The value with and without the edits. Both are plain JSON, also for a typed copy.
+    value: JSON
+    confirmed: JSON
+
+
+@dataclass(frozen=True)
+class RefusedEdit:
+    """The edits of one rejection, which a store keeps until you pass `id` to `discard_refused`."""
+
+    id: int
+    # With `outcome_unknown`, the hub may have applied the edits.
+    code: str
+    detail: str
+    conflict_id: int | None
+    # As in `EditRejected`.
+    patch: list[dict[str, JSON]]
+    operations: list[Operation]
+
+
+@dataclass(frozen=True)
+class StoreReport:
+    """What `send_stored` has done with one store."""
+
+    folder: Path
+    # With these and `folder`, you can open the store's copy. They are None if the store is too damaged to tell.
+    key: str | None
+    type: _CopyKind | None
+    # "sent": no edit is left. "refused": only `refused_edits` are left. "in_use": another copy has the store, and sends
+    # its edits. "failed": see `error`. The store keeps the edits that were not sent.
+    outcome: Literal["sent", "refused", "in_use", "failed"]
+    # All rejections that the store keeps, including those of earlier openings.
+    refused_edits: list[RefusedEdit]
+    error: Exception | None
+
+
+class _StatusQueue:
+    """Has the current status if its reader has not seen it, so a slow reader skips some. The caller locks."""
+
+    def __init__(self, current: Callable[[], CopyStatus]) -> None:
+        self._current = current
+        self._seen = current()
+
+    def __bool__(self) -> bool:
+        return self._current() != self._seen
+
+    def take(self) -> CopyStatus | None:
+        if not self:
+            return None
+        self._seen = self._current()
+        return self._seen
 
 
 # _held_paths.py: The paths at which a copy shows its own pending edits instead of the confirmed value.
@@ -8249,190 +8685,6 @@ def _cursor_revision(cursor: str) -> int:
     return int(cursor.rpartition("-")[2])
 
 
-# _store_file.py: The files of a copy's store: a lock, and a log of records with checksums
-# (docs/internals/CopyStores.md).
-
-_STORE_VERSION = 1
-# The bytes that may follow even a small first record. Fewer mean more rewrites, and more mean a slower opening.
-_MIN_LOG_BYTES = 1 << 20
-_CHECKSUM_FORMAT = b"%08x "
-_CHECKSUM_BYTES = len(_CHECKSUM_FORMAT % 0)
-
-
-class _StoreFile:
-    """Its methods block, and one thread uses it at a time."""
-
-    def __init__(self, folder: str | os.PathLike[str], owner: dict[str, JSON]) -> None:
-        if not os.fspath(folder):
-            raise ValueError("the store cannot be empty; name a folder")
-        self.folder = Path(folder).expanduser().absolute()
-        self._path = self.folder / "python-copy.log"
-        self._owner = owner
-        self._lock: io.FileIO | None = None
-        # Each checksum starts from the previous one, so a missing or repeated record is damage too.
-        self._checksum = 0
-        self._size = 0
-        self._first_size = 0
-
-    @property
-    def needs_rewrite(self) -> bool:
-        return not self._size or self._size - self._first_size > max(self._first_size, _MIN_LOG_BYTES)
-
-    def open(self) -> list[dict[str, JSON]]:
-        """Locks the store, and returns its records. The caller must call `close`, also after StoreError."""
-        try:
-            _create_folder(self.folder)
-            self._take_lock()
-            return self._read() if self._path.exists() else []
-        except OSError as error:
-            raise self.error("store_failed", f"cannot be opened ({error}); check the folder and its disk") from error
-
-    def close(self) -> None:
-        if self._lock is not None:
-            import fcntl
-
-            # A child that has just been forked may still have the file open.
-            with self._lock, contextlib.suppress(OSError):
-                fcntl.flock(self._lock, fcntl.LOCK_UN)
-
-    def error(self, code: str, problem: str) -> StoreError:
-        return StoreError(code, f"the store of {self._owner['key']} in {self.folder} {problem}")
-
-    def append(self, record: dict[str, JSON]) -> None:
-        size = self._size
-        # After a failure, the end of the log is unknown.
-        self._size = 0
-        line = self._line(record)
-        with open(self._path, "r+b") as file:
-            file.seek(size)
-            file.write(line)
-            file.flush()
-            _sync_to_disk(file.fileno())
-        self._size = size + len(line)
-
-    def rewrite(self, record: dict[str, JSON]) -> None:
-        self._size = 0
-        self._checksum = 0
-        line = self._line({"version": _STORE_VERSION, "owner": self._owner} | record)
-        _replace_file(self._path, line)
-        self._size = len(line)
-        self._first_size = len(line)
-
-    def _line(self, record: dict[str, JSON]) -> bytes:
-        body = _encode_json(record)
-        self._checksum = zlib.crc32(body, self._checksum)
-        return _CHECKSUM_FORMAT % self._checksum + body + b"\n"
-
-    def _take_lock(self) -> None:
-        import fcntl  # The rest of the client also works on systems without it.
-
-        self._lock = io.FileIO(self.folder / "python-copy.lock", "a")
-        _store_locks().add(self._lock)
-        try:
-            fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            raise self.error("store_locked", "is in use; close the other copy, or use another folder") from None
-
-    def _read(self) -> list[dict[str, JSON]]:
-        content = self._path.read_bytes()
-        *lines, tail = content.split(b"\n")
-        records: list[dict[str, JSON]] = []
-        for line in lines:
-            if (record := self._parse(line)) is None:
-                break
-            if not records:
-                self._check_header(record)
-                self._first_size = len(line) + 1
-            records.append(record)
-            self._size += len(line) + 1
-        # A kill can cut the last record short, but cannot put another byte in place of its line break.
-        if records and len(records) == len(lines) and self._parse(tail[:-1]) is None:
-            self._drop_unread()
-            return records
-        aside = self.folder / f"damaged-{hashlib.sha256(content).hexdigest()[:8]}.log"
-        _replace_file(aside, content)
-        self._drop_unread()
-        raise self.error(
-            "store_damaged", f"is damaged after {self._size} of {len(content)} bytes, so edits may be missing; the "
-            f"whole file is kept as {aside}; open the copy again to continue with the readable part")
-
-    def _parse(self, line: bytes) -> dict[str, JSON] | None:
-        body = line[_CHECKSUM_BYTES:]
-        checksum = zlib.crc32(body, self._checksum)
-        with contextlib.suppress(ValueError):
-            if line.startswith(_CHECKSUM_FORMAT % checksum) and isinstance(record := json.loads(body), dict):
-                self._checksum = checksum
-                return record
-        return None
-
-    def _check_header(self, record: dict[str, JSON]) -> None:
-        if (version := record.get("version")) != _STORE_VERSION:
-            raise self.error(
-                "store_too_new", f"has version {version}, but this client reads {_STORE_VERSION}; upgrade moaiflow")
-        if (owner := record.get("owner")) != self._owner:
-            raise self.error("store_mismatch", f"belongs to another copy, {owner}; give each copy its own folder")
-
-    def _drop_unread(self) -> None:
-        """It also flushes the rest, which a killed process may have left in the system's cache."""
-        if self._size:
-            os.truncate(self._path, self._size)
-            _sync_path(self._path)
-        else:
-            self._path.unlink()
-        _sync_path(self.folder)
-
-
-@functools.cache
-def _store_locks() -> weakref.WeakSet[io.FileIO]:
-    """A forked child closes these files, so that it does not keep its parent's stores locked."""
-    locks: weakref.WeakSet[io.FileIO] = weakref.WeakSet()
-
-    def close_all() -> None:
-        for lock in locks:
-            lock.close()
-
-    os.register_at_fork(after_in_child=close_all)
-    return locks
-
-
-def _create_folder(folder: Path) -> None:
-    if not folder.is_dir():
-        _create_folder(folder.parent)
-        folder.mkdir(exist_ok=True)
-        _sync_path(folder.parent)
-
-
-def _replace_file(path: Path, content: bytes) -> None:
-    draft = path.with_suffix(".new")
-    try:
-        with open(draft, "wb", opener=functools.partial(os.open, mode=0o600)) as file:
-            file.write(content)
-            file.flush()
-            _sync_to_disk(file.fileno())
-        draft.replace(path)
-    finally:
-        draft.unlink(missing_ok=True)
-    _sync_path(path.parent)
-
-
-def _sync_path(path: Path) -> None:
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
-        _sync_to_disk(descriptor)
-    finally:
-        os.close(descriptor)
-
-
-def _sync_to_disk(descriptor: int) -> None:
-    os.fsync(descriptor)
-    if sys.platform == "darwin":
-        import fcntl
-
-        # There, fsync leaves the data in the drive's cache. Some file systems lack this call.
-        with contextlib.suppress(OSError):
-            fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
-
-
 # _store_records.py: Converts between a copy's state and the records of its store (docs/internals/CopyStores.md). It has
 # no I/O. `clock_offset` is the wall clock minus the monotonic clock, in seconds.
 
@@ -8633,6 +8885,16 @@ def _refused_patch(edits: list[_PendingEdit]) -> list[_Step]:
 
 # _copy_store.py: Saves a copy in the background.
 
+@contextlib.contextmanager
+def _replaying(file: _StoreFile) -> Iterator[None]:
+    """Reports records that have valid checksums, but cannot be replayed."""
+    try:
+        yield
+    except (_PatchMisfit, AttributeError, LookupError, RecursionError, TypeError, ValueError) as error:
+        problem = f"has records that do not fit together ({error!r}); restore a backup, or use another folder"
+        raise file.error("store_damaged", problem) from error
+
+
 class _CopyStore:
     """Both clients save in a thread, so that neither a slow disk nor a busy event loop delays the other.
 
@@ -8657,6 +8919,11 @@ class _CopyStore:
 
     def start(self, initial: JSON, report: Callable[[], None]) -> None:
         """Loads the copy, and saves it from then on. It calls `report` with the lock after each step."""
+        def report_wanted() -> None:
+            with self._lock:
+                report()
+
+        self.file.lock.on_wanted = report_wanted
         self._thread = threading.Thread(
             target=self._run, args=(initial, report), name="moaiflow-copy-store", daemon=True)
         self._thread.start()
@@ -8678,6 +8945,7 @@ class _CopyStore:
     def close(self, timeout: float) -> None:
         """Saves once more and unlocks the store, which continues in the background after `timeout` seconds."""
         self._is_closing = True
+        self.file.lock.cancel()
         self._wakeup.set()
         if self._thread is not None and not self.is_closed:
             self._thread.join(timeout)
@@ -8700,11 +8968,8 @@ class _CopyStore:
     def _load(self, initial: JSON) -> None:
         records = self.file.open()
         now = time.monotonic()
-        try:
+        with _replaying(self.file):
             self.recorder.restore(records, initial, now, time.time() - now)
-        except (_PatchMisfit, AttributeError, LookupError, RecursionError, TypeError, ValueError) as error:
-            problem = f"has records that do not fit together ({error!r}); restore a backup, or use another folder"
-            raise self.file.error("store_damaged", problem) from error
 
     def _save_until_closed(self, report: Callable[[], None]) -> None:
         backoff = _Backoff(0)
@@ -8928,6 +9193,8 @@ class _LiveCopy:
         self.error: Exception | None = None
         # Why the latest attempt to connect has failed, until the copy is first opened.
         self.connection_error: Exception | None = None
+        # Why the token function has not supplied a valid token for the latest attempt.
+        self.token_error: Exception | None = None
         # Why the hub had no room for the last edits.
         self.shortage: HubError | None = None
         self.has_ended = False
@@ -8952,11 +9219,11 @@ class _LiveCopy:
 
     def status(self) -> CopyStatus:
         edits = self.state.edits
-        shortage = self.shortage if edits.pending else None
+        obstacle = self.token_error or (self.shortage if edits.pending else None)
         if self.store is None:
-            return CopyStatus(self.is_connected, len(edits.pending), 0, self.error or shortage)
+            return CopyStatus(self.is_connected, len(edits.pending), 0, self.error or obstacle)
         unsaved = edits.newest - self.store.recorder.saved_edit
-        return CopyStatus(self.is_connected, len(edits.pending), unsaved, self.error or self.store.error or shortage)
+        return CopyStatus(self.is_connected, len(edits.pending), unsaved, self.error or self.store.error or obstacle)
 
     def note_creation(self, cursor: str | None) -> None:
         """`cursor` is that of the write, or None if the key was not created."""
@@ -8999,6 +9266,7 @@ class _LiveCopy:
         if error is not None and (self.store is not None or not self.is_new):
             _log.warning("the copy of %s has stopped: %s", self.key, error)
         self.error = error
+        self.token_error = None
         self.has_ended = True
         self.disconnect()
 
@@ -9192,6 +9460,7 @@ class _CopyRoster:
         self.stream: str | None = None
         # Why the latest attempt to get a stream has failed.
         self._outage: Exception | None = None
+        self._token_error: Exception | None = None
         # Dicts without values are ordered sets.
         self._to_open: dict[_LiveCopy, None] = {}
         self._to_close: dict[_LiveCopy, None] = {}
@@ -9200,6 +9469,8 @@ class _CopyRoster:
         self._to_suspend: dict[str, _LiveCopy] = {}
         # The IDs that the hub has not suspended. With hubs up to 0.6.0, only a new stream gets rid of them.
         self._stray_ids: set[str] = set()
+        # The IDs that stored copies have left on this stream with pending edits, and so come back with their stores.
+        self._unfinished_ids: set[str] = set()
         # The time at which each copy that pauses within a run gets its turn.
         self._paused: dict[_LiveCopy, float] = {}
         # The IDs of the copies that confirm each sync request.
@@ -9225,6 +9496,10 @@ class _CopyRoster:
     def is_all_open(self) -> bool:
         return all(copy.state.is_open for copy in reversed(self.copies.values()))
 
+    def needs_new_stream(self, copy: _LiveCopy) -> bool:
+        """Whether the stream may still bring updates for an earlier opening, which the copy would take for its own."""
+        return copy.id in self._unfinished_ids
+
     def add(self, copy: _LiveCopy) -> None:
         if copy.id in self.copies:
             detail = f"another copy of {copy.key} is sending the same stored edits; open this store after it is done"
@@ -9232,6 +9507,7 @@ class _CopyRoster:
             self.release([copy])
             return
         self.copies[copy.id] = copy
+        copy.token_error = self._token_error
         if self.stream is not None:
             self._to_open[copy] = None
         elif copy.store is not None:
@@ -9254,6 +9530,8 @@ class _CopyRoster:
             self._to_close[copy] = None
         else:
             self._to_suspend[copy.id] = copy
+            if copy.state.edits.pending:
+                self._unfinished_ids.add(copy.id)
 
     def release(self, copies: Iterable[_LiveCopy] | None = None) -> None:
         """Stops telling the hub that these copies, or all removed copies, have closed."""
@@ -9292,6 +9570,7 @@ class _CopyRoster:
     def connect(self, stream: str) -> None:
         self.stream = stream
         self._outage = None
+        self.note_attempt(None)
         self._to_open = dict.fromkeys(self.copies.values())
 
     def disconnect(self, *, is_restart: bool = False) -> None:
@@ -9299,6 +9578,7 @@ class _CopyRoster:
         self.stream = None
         for due in (self._to_open, self._turns, self._paused, self._to_confirm, self._deadlines, self._stray_ids):
             due.clear()
+        self._unfinished_ids.clear()
         # A read-only copy ends with its stream.
         self.release([copy for copy in self._to_close if copy.is_read_only])
         self._end_suspensions(list(self._to_suspend))
@@ -9390,6 +9670,7 @@ class _CopyRoster:
 
     def receive_response(self, request: _CopyRequest, response: dict[str, JSON], open_deadline: float) -> bool:
         """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
+        self.note_attempt(None)
         if request.edits is not None:
             copy = request.copies[0]
             copy.state.receive_response(request.edits, response)
@@ -9419,6 +9700,7 @@ class _CopyRoster:
 
     def receive_error(self, request: _CopyRequest, error: HubError | Unreachable, now: float) -> bool:
         """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
+        self.note_attempt(error)
         if request.edits is not None:
             return self._receive_edits_error(request.copies[0], request.edits, error, now)
         # The initial value of a stored copy waits for room, like its edits.
@@ -9461,6 +9743,24 @@ class _CopyRoster:
             # Otherwise the store's edits would never get an outcome.
             _log.warning("the hub rejected the initial value of %s: %s", copy.key, error)
         copy.note_creation(None)
+
+    def note_attempt(self, error: Exception | None) -> None:
+        """Shows in the status of each copy whether the latest attempt has failed for lack of a valid token."""
+        problem = _token_problem(error)
+        # A repeated failure does not change the status.
+        if problem != _token_problem(self._token_error):
+            self._token_error = None if problem is None else error
+            for copy in self.copies.values():
+                copy.token_error = self._token_error
+                copy.notify()
+        if problem is not None and isinstance(error, HubError):
+            # Opening a copy is a direct call, which raises the second 401.
+            self.fail_openings(error)
+
+    def fail_openings(self, error: Exception) -> None:
+        """Ends the copies that have never been opened, and have no store to work with."""
+        for copy in [copy for copy in self.copies.values() if copy.is_new and copy.store is None]:
+            self.remove(copy, error)
 
     def report_outage(self, error: Exception) -> None:
         """Tells the copies that have never been opened, because their callers wait only for a limited time."""
@@ -9598,6 +9898,8 @@ class _Client:
         A POST is retried if it has an idempotency `key`, is read-only or is idempotent. Any other POST is retried only
         if it certainly had no effect, so it uses a new connection instead of an idle one that the hub may be about to
         close.
+
+        A refused token is renewed once. Only a call that passes an infinite `patience` waits for a valid one.
         """
         route = path
         path += _query_string(query)
@@ -9613,6 +9915,7 @@ class _Client:
         is_write = method != "GET" and not is_read_only
         waits = (waits or self._runtime.waits) if wait_ms or is_interruptible else None
         timeout = (timeout or self.timeout) + wait_ms / 1000
+        outlasts_refusals = patience == math.inf
         patience = self.patience if patience is None else patience
         backoff = _Backoff(patience)
         may_be_applied = is_ambiguous = False
@@ -9644,6 +9947,8 @@ class _Client:
                     elif query and "wait_ms" in query:
                         path = route + _query_string(query | {"wait_ms": wait_ms})
                     continue
+                if outlasts_refusals and error._awaits_token and self._back_off(backoff, waits):
+                    continue
                 error._was_retried = may_be_applied
                 if is_ambiguous:
                     error._note_lost_response()
@@ -9666,6 +9971,11 @@ class _Client:
 
     def _long_poll(self, wait_ms: float) -> _LongPoll:
         return _LongPoll(wait_ms, self._runtime.waits)
+
+    def _back_off(self, backoff: _Backoff, waits: _Waits | None, *, is_endless: bool = False) -> bool:
+        """Sleeps before another attempt at the same hub. Returns False if there is no time left."""
+        delay = backoff.next_delay(is_endless=is_endless)
+        return delay is not None and self._runtime.sleep(delay, waits)
 
     def _fail_over(
         self, failed: _Endpoint, failure: _AttemptFailed, backoff: _Backoff, waits: _Waits | None, *,
@@ -9721,7 +10031,11 @@ class _Client:
                     break
         except _TRANSPORT_ERRORS as error:
             raise _AttemptFailed(error) from error
-        return response.result(method, endpoint.url, path, has)
+        try:
+            return response.result(method, endpoint.url, path, has)
+        except HubError as error:
+            self._tokens.note_rejection(error)
+            raise
 
     def _exchange(
         self, method: str, path: str, data: bytes | None, headers: dict[str, str], endpoint: _Endpoint, timeout: float,
@@ -9762,7 +10076,9 @@ class _Client:
             response = _Response.decode(head, body, expects_json=head.status >= 300)
         except _TRANSPORT_ERRORS as error:
             raise _AttemptFailed(error) from error
-        raise response.error(method, endpoint.url, path)
+        failure = response.error(method, endpoint.url, path)
+        self._tokens.note_rejection(failure)
+        raise failure
 
     def _connect_timeout(self, timeout: float) -> float:
         return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)
@@ -9796,8 +10112,9 @@ class _StreamingClient(_Client):
     ) -> Generator[_Event, None, None]:
         """Yields the events of a stream, and reconnects after failures. If `resumes`, it continues after the last id.
 
-        A stream that never opens fails after `patience`. Once it has been open, it waits for its hub without a limit.
-        If another server responds, or a hub that lags behind, it waits for `patience`.
+        A stream that never opens fails after `patience`. Once it has been open, it waits without a limit for its hub,
+        and for a valid token from a function. If another server responds, or a hub that lags behind, it waits for
+        `patience`.
 
         Missed changes that span several events are fetched as pages instead. Each page has a position to resume from,
         whereas a stream that broke between two such events would repeat the first.
@@ -9871,16 +10188,12 @@ class _StreamingClient(_Client):
                         backoff, was_permanent = _Backoff(self.patience), True
                     if self._back_off(backoff, waits):
                         continue
-                # A server error may be temporary, but a rejection is final.
-                if not was_open or error.status < 500:
+                if not (was_open and _is_transient(error)):
                     raise
-                _log.warning("%s; retrying", error)
+                if not is_down:
+                    is_down = True
+                    _log.warning("%s; retrying", error)
                 self._back_off(backoff, waits, is_endless=True)
-
-    def _back_off(self, backoff: _Backoff, waits: _Waits, *, is_endless: bool = False) -> bool:
-        """Sleeps before reconnecting to the same hub. Returns False if there is no time left."""
-        delay = backoff.next_delay(is_endless=is_endless)
-        return delay is not None and self._runtime.sleep(delay, waits)
 
     def _download_backup(self, file: IO[bytes]) -> int:
         """Writes a complete backup to `file`, and returns its size."""
@@ -10010,6 +10323,8 @@ class _CopyLink:
 
     def add(self, copy: _LiveCopy) -> None:
         with self._lock:
+            if self._roster.needs_new_stream(copy):
+                self._stream_waits.end()
             self._roster.add(copy)
             self._send_now()
 
@@ -10149,9 +10464,9 @@ class _CopyLink:
             _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, summary)
         with self._lock:
             self._roster.disconnect()
+            self._roster.note_attempt(error)
             if is_permanent:
-                for copy in [copy for copy in self._roster.copies.values() if copy.is_new and copy.store is None]:
-                    self._roster.remove(copy, error)
+                self._roster.fail_openings(error)
                 self._roster.report_outage(error)
                 self.stop_if_unused()
             elif self._failures >= len(self._client._endpoints) + (self._client._folder is not None):
@@ -10263,6 +10578,11 @@ class _CopyRegistry:
                 self._cancel_exit_handler()
                 self._cancel_exit_handler = None
 
+    def open_stores(self) -> dict[_CopyLifecycle, _StoreFile]:
+        """The store of each copy that is not closing."""
+        with self.lock:
+            return {copy: copy._store.file for copy in self._copies if copy._store and not copy._is_closing}
+
     def close_all(self) -> None:
         _close_copies(list(self._copies))
 
@@ -10284,15 +10604,18 @@ def _close_copies(copies: Sequence[_CopyLifecycle]) -> None:
     is_down = False
     try:
         for copy in copies:
+            copy._offer_store()
+        for copy in copies:
             # If the hub has all edits of a copy, an outage is neither worth a long wait nor an error.
             has_edits = copy._stop_editing()
             patience = copy._patience if has_edits else min(copy._patience, 0 if is_slow else _EXIT_TIMEOUT)
             try:
                 copy._synchronize(0 if is_down else patience, may_stay_offline=copy._store is not None)
             except Exception as error:  # noqa: BLE001, because it is raised below
-                is_slow = is_slow or isinstance(error, Unreachable)
+                is_outage = isinstance(error, (HubError, Unreachable)) and _is_transient(error)
+                is_slow = is_slow or is_outage
                 if copy._edits.pending and not copy._has_stopped:
-                    is_down = is_down or isinstance(error, Unreachable)
+                    is_down = is_down or is_outage
                     if copy._store is None:
                         errors.append(error)
             if rejection := copy._take_rejection():
@@ -12348,8 +12671,12 @@ _DISK_TIMEOUT = 60.0
 
 class _CopyLifecycle:
     def __init__(
-        self, client: _StreamingClient, swarm: str, live: _LiveCopy, folder: str | os.PathLike[str] | None
+        self, client: _StreamingClient, swarm: str, live: _LiveCopy, folder: str | os.PathLike[str] | None, *,
+        is_brief: bool = False,
     ) -> None:
+        """A copy that `is_brief` only sends the edits of an existing store, until another copy wants that store."""
+        if client._consistency.level == "stale":
+            raise ValueError('a stale read could hide a copy\'s own edits; use a client with consistency="session"')
         self.key = live.key
         self._client = client
         self._swarm = swarm
@@ -12362,7 +12689,8 @@ class _CopyLifecycle:
         self._lock = self._registry.lock
         if folder is not None:
             agent = None if live.is_read_only else live.agent
-            file = _StoreFile(folder, {"swarm": swarm, "agent": agent, "key": live.key, "kind": self._edits.kind})
+            owner = {"swarm": swarm, "agent": agent, "key": live.key, "kind": self._edits.kind}
+            file = _StoreFile(folder, owner, is_brief=is_brief)
             live.store = _CopyStore(file, _StoreRecorder(live.state, live.own_id), self._lock)
         self._store = live.store
 
@@ -12393,6 +12721,8 @@ class _CopyLifecycle:
             finally:
                 self._abandon()
             raise
+        if self._store is not None:
+            self._store.file.lock.note_open()
 
     def _wait_for_first_attempt(self) -> None:
         live = self._live
@@ -12401,7 +12731,7 @@ class _CopyLifecycle:
             return live.has_ended or not live.is_new
 
         def has_tried() -> bool:
-            return has_outcome() or live.connection_error is not None
+            return has_outcome() or live.connection_error is not None or self._is_store_wanted
 
         if self._store is not None:
             self._wait_until(has_tried, _STORED_OPEN_TIMEOUT)
@@ -12430,6 +12760,7 @@ class _CopyLifecycle:
             self._is_closing = True
             self._has_stopped = True
             self._link.remove(self._live)
+        self._offer_store()
         if self._store is None and (count := len(self._edits.pending)):
             _log.error("the copy of %s has closed with %d edits that may not have reached the hub", self.key, count)
 
@@ -12473,6 +12804,15 @@ class _CopyLifecycle:
             store.close(_EXIT_TIMEOUT)
             raise
 
+    def _offer_store(self) -> None:
+        """Lets other openings in this process wait for the store."""
+        if self._store is not None:
+            self._store.file.lock.note_closing()
+
+    @property
+    def _is_store_wanted(self) -> bool:
+        return self._store is not None and self._store.file.lock.is_wanted
+
     def _save(self) -> None:
         if (store := self._store) is not None:
             changes = store.save_now()
@@ -12514,13 +12854,15 @@ class _CopyLifecycle:
     def _synchronize(self, patience: float, *, may_stay_offline: bool = False) -> None:
         if self._live.is_read_only:
             return
+        may_hand_over = may_stay_offline or (self._store is not None and self._store.file.is_brief)
         with self._lock:
             flush = self._live.state.begin_flush()
             decided = self._edits.decided
             self._link.schedule(self._live)
 
         def is_over() -> bool:
-            return flush.is_complete or (may_stay_offline and not self._live.is_connected)
+            is_offline = may_stay_offline and not self._live.is_connected
+            return flush.is_complete or is_offline or (may_hand_over and self._is_store_wanted)
 
         def has_progress() -> bool:
             has_failed = self._live.has_ended or self._save_error is not None
@@ -12589,8 +12931,10 @@ class _CopyLifecycle:
         finally:
             self._live.watchers.discard(watch)
 
-    def _stall_error(self, seconds: float) -> Unreachable | StoreError:
-        return self._save_error or Unreachable(
+    def _stall_error(self, seconds: float) -> Exception:
+        if error := self._save_error or self._live.token_error:
+            return error.with_traceback(None)
+        return Unreachable(
             f"could not synchronize {self.key} within {seconds:g} s, and {len(self._edits.pending)} edits are "
             f"undelivered; check that the hub at {self._client._endpoint.url} is running")
 
@@ -12622,8 +12966,6 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
             raise ValueError(f"the type must be document, counter, set, map or register, or a model, not {type!r}")
         if not isinstance(key, str):
             raise TypeError(f"a key must be a string, not {key!r}")
-        if client._consistency.level == "stale":
-            raise ValueError('a stale read could hide a copy\'s own edits; use a client with consistency="session"')
         # A request that cannot be encoded would stop the client's other copies.
         _encode_json([agent, key])
         super().__init__(client, swarm, _LiveCopy(agent, key, kind, is_read_only=read_only), store)
@@ -12845,6 +13187,8 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
         Raises:
             EditRejected: The hub has rejected an edit since your previous flush.
             Unreachable: There was no progress for the client's `patience`. The copy keeps its edits and retries.
+            HubError: With the status 401, the token function has returned no valid token for that long. The copy keeps
+                its edits and retries.
             StoreError: The copy cannot save its edits, and so does not send them.
         """
         self._check_open()
@@ -12860,7 +13204,8 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
         """Flushes and stops the copy. Raises if edits were rejected or could not be delivered.
 
         A copy with a store flushes only while it is connected, and keeps undelivered edits for its next opening. It
-        raises `StoreError` if it cannot save them.
+        raises `StoreError` if it cannot save them. If this process opens the store again meanwhile, the new copy takes
+        over the undelivered edits.
         """
         if os.getpid() == self._process and not self._has_stopped:
             _close_copies([self])
@@ -13128,6 +13473,310 @@ def _updated_value(key: str, draft: JSON, returned: JSON) -> JSON:
         "return the new value, or use merge to write null")
 
 
+# _store_folders.py: Finds, inspects and removes the stores below a folder. Its functions block.
+
+# The most stores that the error for unsent edits names.
+_MAX_NAMED_STORES = 5
+
+
+@dataclass(frozen=True)
+class _StoreScope:
+    """The stores below `root` that belong to a swarm and to one of `agents`. A read-only store has the agent None."""
+
+    root: Path
+    swarm: str
+    agents: frozenset[str | None]
+
+    def covers(self, file: _StoreFile) -> bool:
+        return self._has_owner(file.owner) and file.folder.resolve().is_relative_to(self.root.resolve())
+
+    def find(self) -> list[_StoreFile]:
+        """Includes the stores that name no owner, because they may be in scope."""
+        found = []
+        for folder in sorted(self._folders()):
+            owner = None
+            # The error comes again when the store is read, where it does not affect the other stores.
+            with contextlib.suppress(StoreError):
+                owner = _StoreFile(folder, None).read_owner()
+            # Without a readable owner, only the lock's file shows that the folder is a store.
+            if self._has_owner(owner) or (owner is None and _has_lock_file(folder)):
+                found.append(_StoreFile(folder, owner, is_brief=True))
+        return found
+
+    def _has_owner(self, owner: dict[str, JSON] | None) -> bool:
+        return owner is not None and owner["swarm"] == self.swarm and owner["agent"] in self.agents
+
+    def _folders(self) -> Iterator[Path]:
+        def check(error: OSError) -> None:
+            # This user cannot have a store in a subfolder that it must not read, such as lost+found.
+            is_foreign = isinstance(error, PermissionError) and Path(error.filename) != self.root
+            if not (is_foreign or isinstance(error, FileNotFoundError)):
+                detail = f"cannot search {self.root} for stores ({error}); check the folder and its disk"
+                raise StoreError("store_failed", detail) from error
+
+        for folder, _, names in os.walk(self.root, onerror=check):
+            if _STORE_LOG in names or _STORE_LOCK in names:
+                yield Path(folder)
+
+
+def _has_lock_file(folder: Path) -> bool:
+    with contextlib.suppress(OSError):
+        return (folder / _STORE_LOCK).is_file() and (folder / _STORE_LOCK).stat().st_size == 0
+    return False
+
+
+@contextlib.contextmanager
+def _locking(file: _StoreFile) -> Iterator[bool]:
+    """Yields False if the store has been removed, or replaced by that of another owner."""
+    with contextlib.closing(file):
+        yield file.take_lock() and (not file.has_log or file.read_owner() == file.owner)
+
+
+def _replay_of(file: _StoreFile) -> _StoreReplay:
+    replay = _StoreReplay()
+    records = file.read()
+    with _replaying(file):
+        for record in records:
+            replay.add(_freeze(record))
+    return replay
+
+
+def _inspect_store(file: _StoreFile) -> _StoreReplay:
+    """Reads a store without changing it. One that was removed meanwhile is empty."""
+    with _locking(file) as exists:
+        return _replay_of(file) if exists else _StoreReplay()
+
+
+def _remove_stores(scope: _StoreScope, *, discard_unsent: bool) -> None:
+    """Checks all stores before it removes any. It locks one at a time, because a process can open only so many files.
+
+    So it checks each store again before its removal. If another process has used one between the two checks, the call
+    fails after it has removed some of the others.
+    """
+    files = scope.find()
+    unsent = []
+    for file in files:
+        with _locking(file) as exists:
+            if exists and not discard_unsent and _has_unsent_edits(file):
+                unsent.append(file)
+    if unsent:
+        raise _unsent_error(unsent)
+    # A folder can be empty only after the stores within it are gone.
+    for file in reversed(files):
+        with _locking(file) as exists:
+            if not exists:
+                continue
+            if not discard_unsent and _has_unsent_edits(file):
+                raise _unsent_error([file])
+            file.remove()
+            if file.folder != scope.root:
+                with contextlib.suppress(OSError):  # The folder has other files.
+                    file.folder.rmdir()
+
+
+def _has_unsent_edits(file: _StoreFile) -> bool:
+    """Raises StoreError if that is unknown."""
+    if file.owner is not None and file.owner["agent"] is None:
+        return False
+    try:
+        if damaged := file.damaged_logs():
+            raise file.error("store_damaged", f"has the damaged log {damaged[0].name}, which may have unsent edits")
+        return bool(_replay_of(file).edits)
+    except StoreError as error:
+        if error.code == "store_failed":
+            raise
+        raise StoreError(error.code, f"{error.detail}; to remove it anyway, pass discard_unsent=True") from error
+
+
+def _unsent_error(files: list[_StoreFile]) -> StoreError:
+    names = ", ".join(str(file.folder) for file in files[:_MAX_NAMED_STORES])
+    rest = f" and {len(files) - _MAX_NAMED_STORES} more" if len(files) > _MAX_NAMED_STORES else ""
+    return StoreError(
+        "store_unsent", f"unsent edits remain in {names}{rest}; call send_stored() first, or pass discard_unsent=True")
+
+
+# _sync/stores.py: Sends and clears the stores in a folder.
+
+def _send_stored(
+    client: _StreamingClient, swarm: str, agent: str, folder: str | os.PathLike[str]
+) -> list[StoreReport]:
+    scope = _StoreScope(_store_folder(folder), swarm, frozenset([agent]))
+    sender = _StoreSender(client)
+    reports = [sender.send(file) for file in client._runtime.run_blocking(scope.find)]
+    return [report for report in reports if report is not None]
+
+
+def _clear_stores(
+    client: _StreamingClient, swarm: str, agent: str | None, folder: str | os.PathLike[str], *,
+    discard_unsent: bool,
+) -> None:
+    scope = _StoreScope(_store_folder(folder), swarm, frozenset([agent, None]))
+    stores = _CopyRegistry.of(client).open_stores()
+    copies = client._runtime.run_blocking(lambda: [copy for copy, file in stores.items() if scope.covers(file)])
+    with contextlib.suppress(EditRejected, StoreError) if discard_unsent else contextlib.nullcontext():
+        _close_copies(copies)
+    client._runtime.run_blocking(functools.partial(_remove_stores, scope, discard_unsent=discard_unsent))
+
+
+class _StoreSender:
+    """Sends one store at a time, and waits only once for a hub that is down."""
+
+    def __init__(self, client: _StreamingClient) -> None:
+        self._client = client
+        # The error that would also keep all further stores from being sent.
+        self._outage: Exception | None = None
+
+    def send(self, file: _StoreFile) -> StoreReport | None:
+        """Returns None for a folder that has no owner and no edits."""
+        try:
+            stored = self._client._runtime.run_blocking(functools.partial(_inspect_store, file))
+        except StoreError as error:
+            if error.code != "store_damaged" or file.owner is None:
+                return _store_report(file, [], error)
+            # The opening sets the damage aside, so that the next call can send the readable edits.
+            return self._deliver(file, file.owner)
+        if file.owner is None:
+            return None
+        if stored.edits and self._outage is None:
+            return self._deliver(file, file.owner)
+        return _store_report(file, stored.refused.values(), self._outage if stored.edits else None)
+
+    def _deliver(self, file: _StoreFile, owner: dict[str, JSON]) -> StoreReport:
+        live = _LiveCopy(owner["agent"], owner["key"], owner["kind"])
+        copy = _CopyLifecycle(self._client, owner["swarm"], live, file.folder, is_brief=True)
+        failure: Exception | None = None
+        try:
+            copy._open(_ABSENT)
+            self._flush_and_close(copy)
+        except (HubError, StoreError, Unreachable) as error:
+            failure = error
+        except RuntimeError as error:
+            # The program has closed the copy, with its client or by clearing the stores.
+            failure = self._outage = error
+        if failure is None and copy._edits.pending:
+            failure = file.error("store_locked", "was taken over by another copy")
+        return _store_report(file, live.store.recorder.refused.values() if live.store else [], failure)
+
+    def _flush_and_close(self, copy: _CopyLifecycle) -> None:
+        try:
+            copy._synchronize(copy._patience)
+        except (HubError, Unreachable) as error:
+            # A swarm that has no room for one store's edits may take those of another.
+            if _is_transient(error) and copy._live.shortage is None:
+                self._outage = error
+            # The hub may have become unreachable after the last outcome.
+            if copy._edits.pending:
+                raise
+        finally:
+            # A copy that has stopped does not flush again.
+            copy._stop()
+            with contextlib.suppress(EditRejected):  # The store keeps the rejections.
+                _close_copies([copy])
+
+
+def _store_report(file: _StoreFile, refused: Iterable[RefusedEdit], error: Exception | None) -> StoreReport:
+    refused_edits = list(refused)
+    outcome: Literal["sent", "refused", "in_use", "failed"] = "refused" if refused_edits else "sent"
+    if isinstance(error, StoreError) and error.code == "store_locked":
+        outcome, error = "in_use", None
+    elif error is not None:
+        outcome = "failed"
+    owner = file.owner or {}
+    return StoreReport(file.folder, owner.get("key"), owner.get("kind"), outcome, refused_edits, error)
+
+
+# _call_log.py: Decides whether the calls of one run of a transaction allow its commit. It has no I/O.
+
+# The most calls that may start after the function has returned. It ends a loop that the function has left behind.
+_MAX_LATE_CALLS = 10_000
+
+
+class _RunPhase(enum.Enum):
+    RUNNING = enum.auto()
+    # The function has returned. Reads still work, so that the code after them can show whether it writes.
+    RETURNED = enum.auto()
+    ENDED = enum.auto()
+
+
+class _CallKind(enum.Enum):
+    READ = enum.auto()
+    # It writes only if its draft is changed.
+    EDIT = enum.auto()
+    WRITE = enum.auto()
+
+
+@dataclass(eq=False)
+class _TransactionCall:
+    kind: _CallKind
+    method: str
+    key: object
+
+    def __str__(self) -> str:
+        return f"tx.{self.method}({self.key!r})"
+
+
+class _CallLog:
+    """The commit has the change as it was when the function returned. A write that is not part of it fails the run."""
+
+    def __init__(self) -> None:
+        self.phase = _RunPhase.RUNNING
+        self.running: list[_TransactionCall] = []
+        self.finished = 0
+        # The errors of edits and writes.
+        self.errors: list[BaseException] = []
+        self._late_starts = 0
+        self._late: _TransactionCall | None = None
+
+    def check_not_ended(self) -> None:
+        if self.phase is _RunPhase.ENDED:
+            raise RuntimeError("the transaction has ended; use it only until its function returns")
+
+    @contextlib.contextmanager
+    def recording(self, call: _TransactionCall) -> Iterator[None]:
+        """A call that is cancelled counts for nothing, because the program has withdrawn it."""
+        self.check_not_ended()
+        self._check_in_time(call)
+        self._late_starts += self.phase is _RunPhase.RETURNED
+        if self._late_starts > _MAX_LATE_CALLS:
+            raise RuntimeError(f"the transaction's function has returned, and {_MAX_LATE_CALLS} calls have followed")
+        self.running.append(call)
+        try:
+            yield
+        except Exception as error:
+            if call.kind is not _CallKind.READ:
+                self.errors.append(error)
+            self._note_if_late(call)
+            raise
+        finally:
+            self.running.remove(call)
+            self.finished += 1
+        self._check_in_time(call)
+
+    def check_complete(self, unstarted: list[_TransactionCall]) -> None:
+        """Raises RuntimeError if the change may lack a write."""
+        unfinished = [call for call in self.running + unstarted if call.kind is not _CallKind.READ]
+        if call := self._late or next(iter(unfinished), None):
+            raise _unfinished_error(str(call))
+
+    def _check_in_time(self, call: _TransactionCall) -> None:
+        self._note_if_late(call)
+        if self._is_late(call):
+            raise _unfinished_error(str(call))
+
+    def _note_if_late(self, call: _TransactionCall) -> None:
+        if self._is_late(call):
+            self._late = self._late or call
+
+    def _is_late(self, call: _TransactionCall) -> bool:
+        return call.kind is _CallKind.WRITE and self.phase is _RunPhase.RETURNED
+
+
+def _unfinished_error(subject: str) -> RuntimeError:
+    return RuntimeError(
+        f"the transaction's function returned before {subject} had finished, so nothing was committed; wait for each "
+        "task or thread that uses the transaction, and with AsyncHub await each call")
+
+
 # _mutable_drafts.py: The objects that `Transaction.edit` returns, and their place in a key's draft.
 
 class _MutableDraft:
@@ -13140,6 +13789,7 @@ class _MutableDraft:
         self.container = container
         self.path = path
         self.model = None if model is None else model.model
+        self._type = model
         self._typed: _TypedDraft[object] | None = None if model is None else _TypedDraft(model, _freeze(container))
         self.value: JSON = container if self._typed is None else self._typed.value
 
@@ -13153,6 +13803,18 @@ class _MutableDraft:
         else:
             self.container.clear()
             self.container.update(edited)
+
+    def fingerprint(self) -> bytes:
+        content = self.container if self._type is None else self._type.dump(self.value, checks_types=False)
+        # Version 2 of marshal does not depend on the identity of objects.
+        try:
+            return marshal.dumps(content, 2)
+        except ValueError:  # The function has put a model or a Decimal into the draft.
+            return marshal.dumps(_plain_copy(content), 2)
+
+    def differs_from(self, fingerprint: bytes) -> bool:
+        # A model whose serializer reads the clock has no stable fingerprint.
+        return fingerprint != self.fingerprint() == self.fingerprint()
 
 
 def _containers_in(value: JSON) -> Iterator[JSON]:
@@ -13324,6 +13986,10 @@ class _KeyDraft:
             else {"state_key": self._key, "check": part.check}
             for part in self._parts.values()]
 
+    @property
+    def mutable_drafts(self) -> Collection[_MutableDraft]:
+        return self._drafts.values()
+
     def finish(self) -> dict[str, JSON] | None:
         """Returns the key's one write, or None if nothing has changed."""
         for draft in self._drafts.values():
@@ -13468,18 +14134,19 @@ class _ReadRequest:
 class _TransactionState:
     """All accepted reads have the values that the swarm had at one revision."""
 
-    def __init__(self) -> None:
+    def __init__(self, calls: _CallLog) -> None:
+        self._calls = calls
         self._drafts: dict[str, _KeyDraft] = {}
         self._reads = 0
         self._epoch = ""
         self._revision = 0
         # The failed check that has ended this run.
         self.failed_check: HubError | None = None
-        self.has_ended = False
+        # The fingerprints of the drafts that must no longer change.
+        self._watched: dict[_MutableDraft, bytes] = {}
 
     def check_usable(self) -> None:
-        if self.has_ended:
-            raise RuntimeError("the transaction has ended; use it only until its function returns")
+        self._calls.check_not_ended()
         if self.failed_check is not None:
             raise self.failed_check
 
@@ -13528,6 +14195,25 @@ class _TransactionState:
         """Returns the writes."""
         return [write for draft in self._drafts.values() if (write := draft.finish())]
 
+    @property
+    def has_drafts(self) -> bool:
+        return any(draft.mutable_drafts for draft in self._drafts.values())
+
+    def watch_drafts(self) -> None:
+        """Remembers the value of each draft that is not watched yet."""
+        for key_draft in self._drafts.values():
+            for each in key_draft.mutable_drafts:
+                if each not in self._watched:
+                    self._watched[each] = each.fingerprint()
+
+    def changed_draft(self) -> str | None:
+        """Returns the key and the path of a watched draft that has changed."""
+        for key, key_draft in self._drafts.items() if self._watched else ():
+            for each in key_draft.mutable_drafts:
+                if each in self._watched and each.differs_from(self._watched[each]):
+                    return key + each.path
+        return None
+
     def _request(self, parts: list[_KeyPath], body: dict[str, JSON], must_confirm: bool) -> _ReadRequest:
         if self._reads > _MAX_EAGER_CHECKS * len(parts) and not must_confirm:
             return _ReadRequest(parts, body, None)
@@ -13552,12 +14238,81 @@ def _path_field(path: _Path) -> dict[str, JSON]:
     return {"path": _format_path(path)} if path else {}
 
 
+# _sync/transaction_calls.py: Follows a transaction's calls through threads. `_async/transaction_calls.py` has the same
+# interface.
+
+_Method = TypeVar("_Method", bound=Callable[..., Any])
+
+# These modules catch the error that ends a thread or a job of a pool.
+_THREAD_MODULES = ("threading", "concurrent.futures.thread")
+
+
+class _Calls:
+    """The calls of one run."""
+
+    def __init__(self) -> None:
+        self.log = _CallLog()
+        # Guards the log and the transaction's state. A call holds it except during a request.
+        self.lock = threading.RLock()
+
+    @staticmethod
+    def tracked(kind: _CallKind) -> Callable[[_Method], _Method]:
+        """Decorates a transaction's method."""
+        def decorate(method: _Method) -> _Method:
+            @functools.wraps(method)
+            def run(tx: Any, /, *arguments: Any, **options: Any) -> Any:
+                call = _TransactionCall(kind, method.__name__, arguments[0] if arguments else options.get("key"))
+                with tx._calls.lock, tx._calls.log.recording(call):
+                    return method(tx, *arguments, **options)
+
+            return cast(_Method, run)
+
+        return decorate
+
+    @contextlib.contextmanager
+    def unlocked(self) -> Iterator[None]:
+        self.lock.release()
+        try:
+            yield
+        finally:
+            self.lock.acquire()
+
+    @staticmethod
+    def quiet_pauses(*, is_shared: bool, has_drafts: bool) -> int:
+        """How many pauses without a call show that no late write is about to arrive.
+
+        More would catch a slower thread, but delay each program that merely keeps a reference to its transaction.
+        """
+        return 20 if is_shared and threading.active_count() > 1 else 0
+
+    @staticmethod
+    def pause() -> None:
+        time.sleep(0.0005)
+
+    @staticmethod
+    def unstarted_writes() -> list[_TransactionCall]:
+        """Returns nothing, because a blocking call starts at once."""
+        return []
+
+    def unseen_error(self) -> BaseException | None:
+        """Returns the error of an edit or a write, if it has ended a thread or a job and was not raised elsewhere."""
+        for error in self.log.errors:
+            # Each frame that an error reaches becomes the head of its traceback.
+            if error.__traceback__ and error.__traceback__.tb_frame.f_globals.get("__name__") in _THREAD_MODULES:
+                return error
+        return None
+
+
 # _sync/transaction.py: Runs a function over several keys, and repeats it until nothing that it has read has changed.
 
 _Returned = TypeVar("_Returned")
 _Default = TypeVar("_Default")
 
 _DEFAULT_ATTEMPTS = 100
+# The most seconds that a commit waits for the calls that its function has left behind. With less, a slow read could
+# hide the write that follows it. With more, an abandoned read could delay the commit for longer.
+_MAX_LATE_CALL_WAIT = 5.0
+_LATE_CALL_POLL_INTERVAL = 0.001
 _REPAIR_IN_TRANSACTION = "pass initial if it is absent, or replace it with set"
 
 
@@ -13570,12 +14325,17 @@ class Transaction:
 
     A `path` works as in `Edit`, and limits that check to a part of the key. A path with an index checks the whole list,
     and one with "id=" checks only the item. A transaction cannot list keys, so keep an index in a key of its own.
+
+    Finish every write before the function returns. If one is unfinished or arrives later, but before the commit is
+    sent, the transaction raises RuntimeError and commits nothing. A write whose error the program never receives also
+    fails the transaction. An abandoned read fails nothing.
     """
 
     def __init__(self, swarm: Swarm, patience: float | None) -> None:
         self._swarm = swarm
         self._patience = patience
-        self._state = _TransactionState()
+        self._calls = _Calls()
+        self._state = _TransactionState(self._calls.log)
 
     @overload
     def read(self, key: str, type: None = None, *, path: str = ..., default: JSON = ...) -> JSON: ...
@@ -13588,6 +14348,7 @@ class Transaction:
         self, key: str, type: type[_Value], *, path: str = ..., default: _Default
     ) -> _Value | _Default: ...
 
+    @_Calls.tracked(_CallKind.READ)
     def read(self, key: str, type: _ModelClass | None = None, *, path: str = "", default: JSON = None) -> JSON:
         """Returns the value or its part at `path`, or `default` if that is absent. Changing the result has no effect.
 
@@ -13620,8 +14381,12 @@ class Transaction:
         """
         if isinstance(keys, (str, bytes)):
             raise TypeError(f"keys must be a list of keys, not {keys!r}; use read for one key")
+        # The iterable can wait for other calls, so it must be used up before this call begins.
+        return self._read_many(list(keys), type, path, default)
+
+    @_Calls.tracked(_CallKind.READ)
+    def _read_many(self, keys: list[str], type: _ModelClass | None, path: str, default: JSON) -> list[JSON]:
         self._state.check_usable()
-        keys = list(keys)
         drafts = {key: self._state.draft(key) for key in keys}
         models = {key: _model_of(key, path, type) for key in drafts}
         segments = _parse_path(path)
@@ -13634,6 +14399,7 @@ class Transaction:
     @overload
     def edit(self, key: str, type: type[_Value], *, path: str = ..., initial: _Value = ...) -> _Value: ...
 
+    @_Calls.tracked(_CallKind.EDIT)
     def edit(
         self, key: str, type: _ModelClass | None = None, *, path: str = "", initial: JSON = _OMITTED
     ) -> JSON:
@@ -13656,8 +14422,12 @@ class Transaction:
         else:
             initial = _plain_copy(initial if model is None else _initial_document(model, initial))
         segments = _parse_path(path)
-        return (self._open(key, segments)).edit(segments, model, initial)
+        draft = (self._open(key, segments)).edit(segments, model, initial)
+        if self._calls.log.phase is _RunPhase.RETURNED:
+            self._state.watch_drafts()
+        return draft
 
+    @_Calls.tracked(_CallKind.WRITE)
     def set(self, key: str, value: JSON, *, path: str = "") -> None:
         """Replaces the value or its part at `path`. A model keeps the unknown fields of a value of its type."""
         plain = _plain_copy(value)
@@ -13667,15 +14437,18 @@ class Transaction:
             _keep_unknown_fields(value, plain, draft.read(segments))
         draft.set(segments, plain)
 
+    @_Calls.tracked(_CallKind.WRITE)
     def remove(self, key: str, *, path: str = "") -> None:
         """Deletes the key, or removes its part at `path`. It does nothing if that is absent."""
         segments = _parse_path(path)
         (self._open(key, segments)).remove(segments)
 
+    @_Calls.tracked(_CallKind.WRITE)
     def append(self, key: str, value: JSON, *, path: str = "") -> None:
         """Adds an item to the end of a list, or a string to a text. It checks nothing unless you also open the part."""
         self._state.draft(key).add(_Addition("append", _parse_path(path), _plain_copy(value)))
 
+    @_Calls.tracked(_CallKind.WRITE)
     def increment(
         self, key: str, by: float | decimal.Decimal | datetime.timedelta | str = 1, *, path: str = ""
     ) -> None:
@@ -13718,26 +14491,14 @@ class Transaction:
 
     def _send(self, route: str, request: _ReadRequest, *, has: str) -> JSON:
         try:
-            return self._swarm._call(
-                "POST", route, request.body, is_read_only=True, has=has, patience=self._patience,
-                headers=self._swarm.hub._consistency.level_headers)
+            with self._calls.unlocked():
+                return self._swarm._call(
+                    "POST", route, request.body, is_read_only=True, has=has, patience=self._patience,
+                    headers=self._swarm.hub._consistency.level_headers)
         except HubError as error:
             if error.code == "check_failed":
                 self._state.failed_check = error
             raise
-
-    def _run(self, function: Callable[[Transaction], JSON]) -> PreparedChange[JSON] | HubError:
-        """Returns the failed check if a read was stale, even if the function has caught that error."""
-        state = self._state
-        try:
-            result = function(self)
-        except Exception:
-            if state.failed_check is None:
-                raise
-            return state.failed_check
-        finally:
-            state.has_ended = True
-        return state.failed_check or PreparedChange(cast(list[Write], state.finish()), state.checks, result)
 
 
 def _model_of(key: str, path: str, type: _ModelClass | None) -> _ModelType | None:
@@ -13748,6 +14509,65 @@ def _as_result(value: JSON, model: _ModelType | None, default: JSON) -> JSON:
     if value is _ABSENT:
         return default
     return value if model is None else model.read(value)
+
+
+def _run_once(
+    swarm: Swarm, function: Callable[[Transaction], JSON], patience: float | None
+) -> PreparedChange[JSON] | HubError:
+    """Returns the failed check if a read was stale, even if the function has caught that error."""
+    tx = Transaction(swarm, patience)
+    state, calls, reference = tx._state, tx._calls, weakref.ref(tx)
+    try:
+        result = function(tx)
+        _check_not_deferred(result, tx)
+        # From here on, the transaction stays alive only if the program can still call it.
+        del tx
+        with calls.lock:
+            state.check_usable()
+            calls.log.phase = _RunPhase.RETURNED
+            change = PreparedChange(cast(list[Write], state.finish()), state.checks, result)
+            if calls.quiet_pauses(is_shared=reference() is not None, has_drafts=state.has_drafts):
+                state.watch_drafts()
+        _wait_for_late_calls(swarm, calls, reference, state.has_drafts)
+        with calls.lock:
+            calls.log.phase = _RunPhase.ENDED
+            calls.log.check_complete(calls.unstarted_writes())
+            if place := state.changed_draft():
+                raise _unfinished_error(f"a change of the draft of {place}")
+            if error := calls.unseen_error():
+                raise error
+        return state.failed_check or change
+    except Exception:
+        if state.failed_check is None:
+            raise
+        return state.failed_check
+    finally:
+        calls.log.phase = _RunPhase.ENDED
+
+
+def _check_not_deferred(result: object, tx: Transaction) -> None:
+    """Fails if the function has returned a coroutine that still needs the transaction."""
+    if inspect.iscoroutine(result) and any(each is tx for each in inspect.getcoroutinelocals(result).values()):
+        raise _unfinished_error(f"the coroutine {result.__qualname__}")
+
+
+def _wait_for_late_calls(
+    swarm: Swarm, calls: _Calls, tx: weakref.ref[Transaction], has_drafts: bool
+) -> None:
+    """Lets the tasks or threads that the function has left behind continue, until they make no more calls."""
+    log = calls.log
+    deadline = time.monotonic() + min(swarm.hub.timeout, _MAX_LATE_CALL_WAIT)
+    pauses = 0
+    while time.monotonic() < deadline:
+        finished = log.finished
+        if log.running:
+            if not swarm.hub._runtime.sleep(_LATE_CALL_POLL_INTERVAL):
+                return
+        elif pauses < calls.quiet_pauses(is_shared=tx() is not None, has_drafts=has_drafts):
+            calls.pause()
+        else:
+            return
+        pauses = pauses + 1 if log.finished == finished and not log.running else 0
 
 
 def _run_transaction(
@@ -13762,7 +14582,7 @@ def _run_transaction(
     call = _Executor.adapt(function)
     pauses = _conflict_pauses()
     for attempt in range(1, attempts + 1):
-        outcome = Transaction(swarm, patience)._run(call)
+        outcome = _run_once(swarm, call, patience)
         if isinstance(outcome, HubError):
             failure = outcome
         else:
@@ -13971,7 +14791,8 @@ class StateReader(_ConflictReader):
 
         With `store`, the copy keeps its value and its edits in that folder, which belongs to this copy alone. It then
         opens and takes edits without a hub, and this call waits at most 2 s for the current value. It raises
-        `StoreError` if the store is locked, damaged or another copy's.
+        `StoreError` if the store is locked, damaged or another copy's. If this process is closing the store, the call
+        waits up to 30 s for it, and continues with its edits.
         """
         swarm = self._swarm
         agent = self.agent if isinstance(self, State) else None
@@ -13995,6 +14816,22 @@ class StateReader(_ConflictReader):
                 _encode_json(first_value)
         copy._open(first_value)
         return copy
+
+    def clear_stores(self, folder: str | os.PathLike[str], discard_unsent: bool = False) -> None:
+        """Closes this client's copies that have their stores in `folder`, and removes the stores, as for a logout.
+
+        It covers the stores of this agent and the read-only stores, both of this swarm, at any depth. It leaves all
+        other stores and files, and does not follow symbolic links. Refused edits are removed with their stores. Call
+        `send_stored` first to deliver the edits of closed copies.
+
+        Raises:
+            StoreError: With the code `store_unsent`, a store has unsent edits. With `store_damaged` or `store_too_new`,
+                it may have some. Pass `discard_unsent` to remove it anyway. With `store_locked`, another client or
+                process has a store open. The copies are then closed, but nothing is removed.
+            EditRejected: Closing a copy has reported a rejection, and `discard_unsent` is false. Nothing is removed.
+        """
+        agent = self.agent if isinstance(self, State) else None
+        _clear_stores(self._swarm.hub, self._swarm.name, agent, folder, discard_unsent=discard_unsent)
 
 
 class State(StateReader, _DocumentWriter):
@@ -14147,6 +14984,19 @@ class State(StateReader, _DocumentWriter):
             return PreparedChange([cast(Write, dict(write)) for write in change.writes], change.checks, change.result)
 
         return _run_transaction(self._swarm, function, keep, attempts)
+
+    def send_stored(self, folder: str | os.PathLike[str]) -> list[StoreReport]:
+        """Sends the edits that closed copies have left in their stores, and returns a report for each store.
+
+        It opens, flushes and closes each store of this agent and swarm in `folder`, at any depth, in the order of their
+        paths. It skips a store that is in use, and needs no hub for one without unsent edits. If the hub is down, it
+        waits once for the client's `patience`, and reports the stores with edits as failed. A copy that this process
+        opens meanwhile takes its store over.
+
+        Raises:
+            StoreError: The folder cannot be searched. A folder that does not exist has no stores.
+        """
+        return _send_stored(self._swarm.hub, self._swarm.name, self.agent, folder)
 
     def _create(self, key: str, kind: _CopyKind, initial: JSON) -> None:
         """Stores the initial value of a copy, unless the key exists."""
@@ -14717,7 +15567,7 @@ class Work:
         except HubError as error:
             if _is_transient(error):
                 raise
-            # Any other rejection, such as for a deleted task or a revoked token, also ends the lease.
+            # Any other rejection, such as for a deleted task or a revoked fixed token, also ends the lease.
             lost = error if isinstance(error, LeaseLost) else LeaseLost(error.status, error.problem)
             if not self._is_ending:
                 self._lost = lost
@@ -14958,8 +15808,10 @@ class _BatchClaim:
 
 
 def _is_outage(error: BaseException | None) -> bool:
-    """Whether the hub is down or overloaded, as opposed to rejecting one request."""
-    return isinstance(error, Unreachable) or (isinstance(error, HubError) and error.status in (408, 429, 503))
+    """Whether the hub is down or overloaded or the client waits for a token, as opposed to one rejected request."""
+    if isinstance(error, HubError):
+        return error.status in (408, 429, 503) or error._awaits_token
+    return isinstance(error, Unreachable)
 
 
 class _RequestQueue:
@@ -15595,7 +16447,8 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
 
         Raises:
             Unreachable: The hub did not respond to the first claim.
-            HubError: The hub rejected a claim, for example because the token was revoked.
+            HubError: The hub rejected a claim, for example because the token was revoked. After its first claim, a
+                worker with a token function waits for a valid token instead.
         """
         worker = _Worker(
             self, handler, concurrency=concurrency, lease_ms=lease_ms, until_empty=until_empty, stop=stop,
@@ -15945,7 +16798,8 @@ class Hub(_StreamingClient):
     For a cluster, separate the URLs with commas. If one hub does not respond, the client fails over to the next.
 
     `token` is an access token, or a function that returns one. The client calls the function for its first request, and
-    again whenever the hub refuses the token. With asyncio, it can be a coroutine function.
+    again whenever the hub refuses the token. With asyncio, it can be a coroutine function. If the hub refuses the new
+    token too, a call raises that 401. Open copies, streams and workers retry until the function returns a valid token.
 
     `timeout` is the number of seconds that a hub may be silent, in addition to a call's `wait_ms`. `patience` is the
     number of seconds for which a failed request is retried.

@@ -69,20 +69,31 @@ declare module "node:crypto" {
   export function randomUUID(): string;
 }
 
+declare module "node:fs" {
+  export function realpathSync(path: string): string;
+}
+
 declare module "node:fs/promises" {
   export interface FileHandle {
     writeFile(text: string): Promise<void>;
-    stat(options: {bigint: true}): Promise<{ino: bigint}>;
+    stat(options: {bigint: true}): Promise<{dev: bigint, ino: bigint}>;
     datasync(): Promise<void>;
     sync(): Promise<void>;
     close(): Promise<void>;
+  }
+  export interface Entry {
+    readonly name: string;
+    isDirectory(): boolean;
+    isFile(): boolean;
   }
   export const constants: {O_NONBLOCK: number};
   export function copyFile(from: string, to: string): Promise<void>;
   export function mkdir(path: string, options: {recursive: true, mode: number}): Promise<string|undefined>;
   export function open(path: string, flags: string|number, mode?: number): Promise<FileHandle>;
+  export function readdir(path: string, options: {withFileTypes: true}): Promise<Entry[]>;
   export function realpath(path: string): Promise<string>;
   export function rename(from: string, to: string): Promise<void>;
+  export function rmdir(path: string): Promise<void>;
   export function stat(path: string, options: {bigint: true}): Promise<{ino: bigint}>;
   export function unlink(path: string): Promise<void>;
   export function readFile(path: string, encoding: "utf8"): Promise<string>;
@@ -99,10 +110,17 @@ declare module "node:net" {
     unref(): void;
     close(): void;
   }
-  export function createServer(onConnection: (socket: {destroy(): void}) => void): Server;
+  interface Socket {
+    on(event: "connect"|"error", listener: (error?: Error) => void): void;
+    destroy(): void;
+  }
+  export function connect(options: {path: string}): Socket;
+  export function createServer(onConnection: (socket: Socket) => void): Server;
 }
 
 declare module "node:path" {
+  export const sep: string;
+  export function basename(path: string): string;
   export function dirname(path: string): string;
   export function join(...parts: string[]): string;
   export function resolve(path: string): string;

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from pathlib import Path
+from typing import Literal
 
 from ._models import JSON
+from ._operations import _CopyKind
 from .types import Operation
 
 
@@ -18,7 +21,7 @@ class CopyStatus:
     pending_edits: int
     # The edits that are not on disk yet. It is 0 without a store.
     unsaved_edits: int
-    # Why the copy has stopped, cannot save, or waits for room in the swarm.
+    # Why the copy has stopped, cannot save, or waits for a valid token or for room in the swarm.
     error: Exception | None
 
 
@@ -44,6 +47,22 @@ class RefusedEdit:
     # As in `EditRejected`.
     patch: list[dict[str, JSON]]
     operations: list[Operation]
+
+
+@dataclass(frozen=True)
+class StoreReport:
+    """What `send_stored` has done with one store."""
+
+    folder: Path
+    # With these and `folder`, you can open the store's copy. They are None if the store is too damaged to tell.
+    key: str | None
+    type: _CopyKind | None
+    # "sent": no edit is left. "refused": only `refused_edits` are left. "in_use": another copy has the store, and sends
+    # its edits. "failed": see `error`. The store keeps the edits that were not sent.
+    outcome: Literal["sent", "refused", "in_use", "failed"]
+    # All rejections that the store keeps, including those of earlier openings.
+    refused_edits: list[RefusedEdit]
+    error: Exception | None
 
 
 class _StatusQueue:

@@ -8,6 +8,7 @@ import {atExit} from "../platform/at-exit.js";
 import {randomId} from "../platform/random.js";
 import {UnloadWarning} from "../platform/unload-warning.js";
 import {currentHandler} from "../running-handlers.js";
+import {isRefusal} from "../transport/tokens.js";
 import type {FieldInput} from "./binding/field-input.js";
 import {ChangeDelivery, MAX_LOST_EDITS} from "./changes.js";
 import {EditHandle, EditHandles} from "./edit-handles.js";
@@ -60,7 +61,7 @@ export class CopySession {
   private awaitedOutcomes = 0;
   private onOpened: (() => void)|undefined;
   private closing: Promise<void>|undefined;
-  private leaving: Promise<void>|undefined;
+  protected leaving: Promise<void>|undefined;
   private shortage: Error|undefined;
 
   /** A read-only copy has no agent. */
@@ -141,6 +142,8 @@ export class CopySession {
     } finally {
       opening.dispose();
     }
+    // Clearing its store can close a copy while it opens.
+    if (this.closing) return;
     const beforeExit = () => void this.close().catch((error: unknown) => transport.warn(String(error)));
     const exit = () => this.warnAboutLoss("the process is exiting; await copy.close() first");
     this.cleanups.push(transport.onClose(() => this.close()), atExit({beforeExit, exit}));
@@ -373,7 +376,8 @@ export class CopySession {
         return;
       }
       const message = `${this.label} was not synchronized within ${limitMs} ms; ${this.link.advice}`;
-      scope.abort(new UnreachableError(message, pending.length > 0, this.link.lastError));
+      const {obstacle, lastError} = this.link;
+      scope.abort(isRefusal(obstacle) ? obstacle : new UnreachableError(message, pending.length > 0, lastError));
     };
     let cancel = after(limitMs, giveUp);
     try {
@@ -420,11 +424,13 @@ export class CopySession {
   }
 
   private readStatus(): CopyStatus {
-    const {reason} = this.running.signal;
+    const {reason, aborted} = this.running.signal;
+    const obstacle = aborted ? undefined : this.link.obstacle;
     const shortage = this.state.pending.length > 0 ? this.shortage : undefined;
-    const error = (reason === this.closed ? undefined : reason as Error | undefined) ?? this.saveError ?? shortage;
+    const error =
+        (reason === this.closed ? undefined : reason as Error | undefined) ?? this.saveError ?? obstacle ?? shortage;
     const unsavedEdits = this.isStored ? this.volatileEdits : 0;
-    return {connected: this.isConnected, pendingEdits: this.state.pending.length, unsavedEdits, error};
+    return {connected: this.isConnected && !obstacle, pendingEdits: this.state.pending.length, unsavedEdits, error};
   }
 
   publishStatus(): void {

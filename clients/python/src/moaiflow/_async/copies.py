@@ -53,8 +53,6 @@ class AsyncSynchronizedCopy(_AsyncCopyLifecycle, Generic[_Value]):
             raise ValueError(f"the type must be document, counter, set, map or register, or a model, not {type!r}")
         if not isinstance(key, str):
             raise TypeError(f"a key must be a string, not {key!r}")
-        if client._consistency.level == "stale":
-            raise ValueError('a stale read could hide a copy\'s own edits; use a client with consistency="session"')
         # A request that cannot be encoded would stop the client's other copies.
         _encode_json([agent, key])
         super().__init__(client, swarm, _LiveCopy(agent, key, kind, is_read_only=read_only), store)
@@ -276,6 +274,8 @@ class AsyncSynchronizedCopy(_AsyncCopyLifecycle, Generic[_Value]):
         Raises:
             EditRejected: The hub has rejected an edit since your previous flush.
             Unreachable: There was no progress for the client's `patience`. The copy keeps its edits and retries.
+            HubError: With the status 401, the token function has returned no valid token for that long. The copy keeps
+                its edits and retries.
             StoreError: The copy cannot save its edits, and so does not send them.
         """
         self._check_open()
@@ -291,7 +291,8 @@ class AsyncSynchronizedCopy(_AsyncCopyLifecycle, Generic[_Value]):
         """Flushes and stops the copy. Raises if edits were rejected or could not be delivered.
 
         A copy with a store flushes only while it is connected, and keeps undelivered edits for its next opening. It
-        raises `StoreError` if it cannot save them.
+        raises `StoreError` if it cannot save them. If this process opens the store again meanwhile, the new copy takes
+        over the undelivered edits.
         """
         if os.getpid() == self._process and not self._has_stopped:
             await _close_copies([self])

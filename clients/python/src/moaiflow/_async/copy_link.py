@@ -75,6 +75,8 @@ class _AsyncCopyLink:
 
     def add(self, copy: _LiveCopy) -> None:
         with self._lock:
+            if self._roster.needs_new_stream(copy):
+                self._stream_waits.end()
             self._roster.add(copy)
             self._send_now()
 
@@ -214,9 +216,9 @@ class _AsyncCopyLink:
             _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, summary)
         with self._lock:
             self._roster.disconnect()
+            self._roster.note_attempt(error)
             if is_permanent:
-                for copy in [copy for copy in self._roster.copies.values() if copy.is_new and copy.store is None]:
-                    self._roster.remove(copy, error)
+                self._roster.fail_openings(error)
                 self._roster.report_outage(error)
                 self.stop_if_unused()
             elif self._failures >= len(self._client._endpoints) + (self._client._folder is not None):

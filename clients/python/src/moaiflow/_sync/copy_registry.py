@@ -9,7 +9,8 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from .._errors import StoreError, Unreachable
+from .._errors import HubError, StoreError, Unreachable, _is_transient
+from .._store_file import _StoreFile
 from .._waits import _EXIT_TIMEOUT
 from .copy_callbacks import _Dispatcher
 from .copy_link import _CopyLink
@@ -67,6 +68,11 @@ class _CopyRegistry:
                 self._cancel_exit_handler()
                 self._cancel_exit_handler = None
 
+    def open_stores(self) -> dict[_CopyLifecycle, _StoreFile]:
+        """The store of each copy that is not closing."""
+        with self.lock:
+            return {copy: copy._store.file for copy in self._copies if copy._store and not copy._is_closing}
+
     def close_all(self) -> None:
         _close_copies(list(self._copies))
 
@@ -88,15 +94,18 @@ def _close_copies(copies: Sequence[_CopyLifecycle]) -> None:
     is_down = False
     try:
         for copy in copies:
+            copy._offer_store()
+        for copy in copies:
             # If the hub has all edits of a copy, an outage is neither worth a long wait nor an error.
             has_edits = copy._stop_editing()
             patience = copy._patience if has_edits else min(copy._patience, 0 if is_slow else _EXIT_TIMEOUT)
             try:
                 copy._synchronize(0 if is_down else patience, may_stay_offline=copy._store is not None)
             except Exception as error:  # noqa: BLE001, because it is raised below
-                is_slow = is_slow or isinstance(error, Unreachable)
+                is_outage = isinstance(error, (HubError, Unreachable)) and _is_transient(error)
+                is_slow = is_slow or is_outage
                 if copy._edits.pending and not copy._has_stopped:
-                    is_down = is_down or isinstance(error, Unreachable)
+                    is_down = is_down or is_outage
                     if copy._store is None:
                         errors.append(error)
             if rejection := copy._take_rejection():

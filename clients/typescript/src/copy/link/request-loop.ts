@@ -1,6 +1,6 @@
 import {after, onAbort, Scope} from "../../abort.js";
 import type {Api} from "../../api.js";
-import {hasCode, HubError, mayRecover, NotTheHubError} from "../../errors.js";
+import {hasCode, HubError, isTokenProblem, mayRecover, NotTheHubError} from "../../errors.js";
 import type {Problem} from "../../generated/responses.js";
 import type {Routes} from "../../generated/routes.js";
 import {Backoff} from "../../transport/backoff.js";
@@ -12,6 +12,7 @@ import type {CopySession} from "../session.js";
 import type {EditRequest} from "../state/messages.js";
 import {SyncRequests} from "../state/sync-requests.js";
 import {Reconnect} from "./reconnect.js";
+import {watchForStall} from "./stall-probe.js";
 
 const MAX_COPIES_PER_OPENING = 1000;
 // The requests must not queue behind the program's own.
@@ -41,7 +42,8 @@ export class RequestLoop {
   /** @param running Aborted when the stream ends. The loop aborts it to end the stream. */
   constructor(
       private readonly api: Api, private readonly endpoint: Endpoint,
-      private readonly sessions: ReadonlyMap<string, CopySession>, private readonly running: AbortController) {
+      private readonly sessions: ReadonlyMap<string, CopySession>, private readonly running: AbortController,
+      private readonly noteObstacle: (error: Error|undefined) => void) {
     this.syncs = new SyncRequests(id => sessions.get(id)?.outbox.isOpen ? sessions.get(id)?.state : undefined);
     onAbort(running.signal, () => this.endIdling?.());
   }
@@ -102,6 +104,8 @@ export class RequestLoop {
 
   private async pause(fault: Fault): Promise<void> {
     this.lastError = fault.error;
+    // The stream must not outlive the client's right to read it.
+    if (isTokenProblem(fault.error)) throw fault;
     // The stream can outlive its hub's ability to write. The next connection tries another hub.
     const isBusy = fault.error instanceof HubError && fault.error.status === 429;
     if (this.api.transport.urls.length > 1 && !isBusy) throw new Reconnect(fault.summary);
@@ -178,7 +182,7 @@ export class RequestLoop {
     let wakeInMs = Infinity;
     for (const session of this.due) {
       const {id, outbox, flushes} = session;
-      if (!outbox.isOpen || !this.sessions.has(id) || session.saveError || !(flushes.hasRequest || outbox.hasRequest)) {
+      if (!outbox.isOpen || !this.has(session) || session.saveError || !(flushes.hasRequest || outbox.hasRequest)) {
         this.due.delete(session);
         continue;
       }
@@ -223,7 +227,7 @@ export class RequestLoop {
 
   /** Throws if the loop or the stream should try again after a pause. */
   private recover(session: CopySession, request: EditRequest, error: unknown): void {
-    if (!this.sessions.has(session.id)) return;
+    if (!this.has(session)) return;
     const refusal = refusalIn(error);
     if (!refusal && isTransient(error)) throw error;
     if (!refusal) return session.stop(error);
@@ -235,6 +239,11 @@ export class RequestLoop {
     if (remedy === "fail") session.stop(error instanceof Fault ? error.error : error);
   }
 
+  /** A closed copy's ID can already belong to the next copy of its store. */
+  private has(session: CopySession): boolean {
+    return this.sessions.get(session.id) === session;
+  }
+
   private post({id, agentId}: CopySession, request: EditRequest): Promise<{accepted: number, cursor: string}> {
     // The type of applied operations includes "share", which a copy never sends.
     const body = {agentId, ...request} as Routes["POST ~/copies/{copy_id}/edits"]["body"];
@@ -243,7 +252,11 @@ export class RequestLoop {
   }
 
   private async send<Response>(request: Request): Promise<Response> {
-    return fromWire(await this.api.transport.sendOnce(this.endpoint, request, this.running.signal));
+    const endWatch = watchForStall(this.endpoint, this.noteObstacle);
+    const sent = this.api.transport.sendOnce(this.endpoint, request, this.running.signal).finally(endWatch);
+    const [outcome] = await Promise.allSettled([sent]);
+    if (outcome.status === "fulfilled" || outcome.reason instanceof HubError) this.noteObstacle(undefined);
+    return fromWire(await sent);
   }
 }
 

@@ -1,4 +1,4 @@
-import {abortable, Scope, waitAtMost} from "../../abort.js";
+import {abortable, onAbort, Scope, waitAtMost} from "../../abort.js";
 import type {Api} from "../../api.js";
 import {StoreError} from "../../errors.js";
 import type {Json} from "../../json.js";
@@ -16,6 +16,8 @@ import {Saver} from "./saver.js";
 
 /** How long an opening waits for a silent hub, before the program gets the stored value. */
 const OPENING_WAIT_MS = 2000;
+/** How long a closing copy may still deliver its edits, once the next copy waits for its store. */
+const HANDOVER_WAIT_MS = 500;
 const MAX_REFUSED_EDITS = 10_000;
 
 /** Creates the key with this value, unless it exists. */
@@ -26,6 +28,12 @@ const thisMoment = () => ({now: performance.now(), wallMs: Date.now()});
 /** The life of a copy that saves its state, and therefore needs no hub to open, edit or close. */
 export class StoredSession extends CopySession {
   override readonly isStored = true;
+  /** Resolves once the copy has stopped, has released its store, and has told the hub. */
+  readonly gone: Promise<unknown>;
+  /** Whether the copy exists only to send the store's edits. It gives way to a copy of the program. */
+  isTemporary = false;
+  private readonly stopped = new Promise<void>(resolve => onAbort(this.running.signal, resolve));
+  private predecessorsGone: Promise<unknown> = Promise.resolve();
   private readonly ledger: Ledger;
   private readonly recorder: Recorder;
   private readonly saver = new Saver(() => this.write(), () => this.noteSave());
@@ -38,13 +46,40 @@ export class StoredSession extends CopySession {
   private released: Promise<void>|undefined;
 
   constructor(
-      api: Api, private readonly owner: StoreOwner, private readonly log: StoreLog, contents: Contents,
+      api: Api, readonly owner: StoreOwner, private readonly log: StoreLog, contents: Contents,
       private readonly create: KeyCreation) {
     super(api, owner.agent, new CopyState(owner.key, owner.kind));
     this.ledger = new Ledger(this.state, this.outbox, this.id, contents, thisMoment());
     this.recorder = new Recorder(this.ledger, owner);
     this.saved = this.state.newest;
     this.id = this.ledger.currentId;
+    this.gone = this.stopped.then(() => Promise.allSettled([this.released, this.leaving, this.adopting]));
+  }
+
+  /** Whether the copy will release its store without a further call of the program. */
+  get isLeaving(): boolean {
+    return !this.acceptsEdits || this.isTemporary;
+  }
+
+  belongsTo({transport}: Api): boolean {
+    return transport === this.api.transport;
+  }
+
+  closeWithoutSending(): Promise<void> {
+    this.stop(this.closed);
+    return this.close();
+  }
+
+  /** Earlier copies of the store may have this copy's ID, so the hub must suspend them before it opens this one. */
+  connectAfter(predecessors: readonly StoredSession[]): void {
+    this.predecessorsGone = Promise.all(predecessors.map(session => session.gone));
+  }
+
+  /** Makes a leaving copy release its store soon. The next copy delivers the remaining edits. */
+  async handOver(): Promise<void> {
+    await waitAtMost(HANDOVER_WAIT_MS, this.stopped);
+    this.stop(this.closed);
+    await Promise.allSettled([this.released]);
   }
 
   override get refusedEdits(): readonly RefusedEdit[] {
@@ -112,13 +147,17 @@ export class StoredSession extends CopySession {
   protected override async connect(signal: AbortSignal): Promise<void> {
     const attempted = new Promise<void>(resolve => this.endOpening = resolve);
     this.saver.noteChange();
-    this.link.add(this);
-    this.link.hurry(this);
+    void this.predecessorsGone.then(() => {
+      if (this.released) return;
+      this.link.add(this);
+      this.link.hurry(this);
+    });
     await abortable(waitAtMost(OPENING_WAIT_MS, attempted), signal).catch((error: unknown) => this.stop(error));
     await this.released;
     // If the hub refuses the copy for good, the program must still be able to read the edits in its store.
     if (this.state.pending.length + this.refusedEdits.length === 0) this.throwIfFailed();
-    if (this.released && !signal.aborted) this.warn(`${this.label} has stopped: ${String(this.running.signal.reason)}`);
+    if (!this.released || signal.aborted || this.isTemporary) return;
+    this.warn(`${this.label} has stopped: ${String(this.running.signal.reason)}`);
   }
 
   protected override noteOpened(): void {
@@ -137,7 +176,7 @@ export class StoredSession extends CopySession {
 
   protected override async catchUp(signal: AbortSignal|undefined): Promise<void> {
     if (this.saveError) await abortable(this.save(), signal);
-    await this.unless(status => status.error, signal, async scope => {
+    await this.unless(({error}) => error !== this.link.obstacle && error, signal, async scope => {
       await super.catchUp(scope);
       if (!this.adopting) return;
       await this.withPatience(this.adopting, scope);
