@@ -33,7 +33,9 @@ struct FailureReport: Sendable {
   /// A named agent stays registered between its sessions, so it also counts as failed after a normal end.
   var hasEndedCleanly: Bool { cause == .disconnected && tasks.isEmpty && reservations.isEmpty }
 
-  var reason: String { hasEndedCleanly ? "its session has ended, and it held no task or reservation" : cause.description }
+  var reason: String {
+    hasEndedCleanly ? "its session has ended, and it held no task or reservation" : cause.description
+  }
 
   /// The length of each list.
   private static let limit = 10

@@ -24,7 +24,8 @@ public struct ChangePreview: Sendable, Hashable {
     let section: String?
 
     static let form = JSONRecord<Step>(
-      .all(of: \.change, DocumentChange.form), .optional("id_path", \.idPath, .path), .optional("section", \.section, .string)
+      .all(of: \.change, DocumentChange.form), .optional("id_path", \.idPath, .path),
+      .optional("section", \.section, .string)
     ) { Step(change: $0, idPath: $1, section: $2) }
   }
 
@@ -84,6 +85,8 @@ extension ChangePreview.KeyDiff {
   }
 
   fileprivate var steps: [ChangePreview.Step] {
-    zip(diff, places).map { ChangePreview.Step(change: $0, idPath: $1.path == $0.path ? nil : $1.path, section: $1.section) }
+    zip(diff, places).map {
+      ChangePreview.Step(change: $0, idPath: $1.path == $0.path ? nil : $1.path, section: $1.section)
+    }
   }
 }

@@ -61,7 +61,9 @@ extension Swarm {
     let trial = try await trial(of: job, by: waiting.author, else: person)
     let bytes = trial.rehearsal.effects.reduce(0) { $0 + max($1.bytes, $1.before?.viewSize ?? 0) }
     let keys = await MergeLane.run(for: epoch, bytes: bytes) {
-      trial.rehearsal.effects.map { ChangePreview.KeyDiff(of: $0.key, from: $0.before?.view(trial.agents), to: $0.after) }
+      trial.rehearsal.effects.map {
+        ChangePreview.KeyDiff(of: $0.key, from: $0.before?.view(trial.agents), to: $0.after)
+      }
     }
     let unvalidated = waiting.change == nil ? trial.rehearsal.verdicts.first?.premise.key : nil
     let reason =

@@ -137,14 +137,17 @@ extension Entry.Action {
     case .write(.task(.complete(let token, _, _, _), _), let terms):
       terms.needsTag && terms.question.map { $0.question.task == token.task } ?? true
     case .command(let command): command.namesItsTask
-    case .write(let command, let terms): terms.question == nil && command.writesThatMayBeDocuments != nil && terms.needsTag
+    case .write(let command, let terms):
+      terms.question == nil && command.writesThatMayBeDocuments != nil && terms.needsTag
     case .submission(.consensus(.propose(let specification, let writes, _), _), let changes):
       changes.count == 1 && changes[0] != nil && writes.isEmpty && specification.allowsChange
     case .submission(.question(.ask(let question, _), _), let changes): changes.count == question.choices.count
     case .selectiveClaim(.task(.claim, _), let capability):
       (try? AgentProfile.Change.check(capability: capability.string, "")) != nil
     case .approval(.consensus(.propose, _), _), .approval(.question(.ask, _), _): false
-    case .approval(.consensus, _), .approval(.question, _), .failedCheck, .failedBound, .questionPrune, .copies, .erasure: true
+    case .approval(.consensus, _), .approval(.question, _), .failedCheck, .failedBound, .questionPrune, .copies,
+      .erasure:
+      true
     default: false
     }
   }

@@ -84,7 +84,8 @@ extension Entry.Action {
     case .write(_, let terms): terms.copyEdit
     case .conflict(let conflict): conflict.copyEdit
     case .copies(_, let edit): edit
-    case .command, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .approval, .selectiveClaim, .erasure, .notificationClaim,
+    case .command, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .approval, .selectiveClaim,
+      .erasure, .notificationClaim,
       .agentSweep:
       nil
     }
@@ -109,7 +110,8 @@ extension Entry.Action {
     switch self {
     case .write(_, let terms): terms.settles
     case .conflict(let conflict): conflict.replaces
-    case .command, .copies, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .approval, .selectiveClaim, .erasure,
+    case .command, .copies, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .approval,
+      .selectiveClaim, .erasure,
       .notificationClaim,
       .agentSweep:
       nil

@@ -85,7 +85,8 @@ extension Entry {
     if renewsKeys { version = try reader.varint("entry.version") }
     let ghosts = version == Entry.ghostsVersion ? try GhostUpdate.decode(from: &reader) : nil
     if ghosts != nil { version = try reader.varint("entry.version") }
-    guard version <= Entry.taggedVersion || version == Entry.taskQuestionsVersion, version != Entry.largeSwarmVersion else {
+    guard version <= Entry.taggedVersion || version == Entry.taskQuestionsVersion, version != Entry.largeSwarmVersion
+    else {
       throw reader.failure(.unknownVersion(version), "entry.version")
     }
     let author = try reader.agent("entry.author")
@@ -192,7 +193,8 @@ extension Entry.Action {
     case .write(_, let terms): verdicts = terms.verdicts
     case .conflict(let recorded): conflict = recorded
     case .copies(let command, _): copyCommand = command
-    case .command, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .approval, .selectiveClaim, .erasure, .notificationClaim,
+    case .command, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .approval, .selectiveClaim,
+      .erasure, .notificationClaim,
       .agentSweep:
       break
     }

@@ -18,7 +18,8 @@ extension EntryRules {
     case Entry.sessionRulesVersion: self = [.sessions, .corrections]
     case Entry.workerRulesVersion: self = [.sessions, .corrections, .workers]
     case Entry.documentRulesVersion: self = [.sessions, .corrections, .workers, .documents]
-    case Entry.copyRulesVersion...Entry.liveDocumentsVersion, Entry.settingsChangeVersion, Entry.taggedVersion, Entry.taskQuestionsVersion:
+    case Entry.copyRulesVersion...Entry.liveDocumentsVersion, Entry.settingsChangeVersion, Entry.taggedVersion,
+      Entry.taskQuestionsVersion:
       self = [.sessions, .corrections, .workers, .documents, .copies]
     default: self = []
     }

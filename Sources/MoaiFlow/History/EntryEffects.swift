@@ -64,7 +64,8 @@ struct EntryEffects: Sendable {
       guard !applied.outcome.isRepeat, (try? applied.outcome.accepted()) != nil else { break }
       for write in entry.writes { patches[write.key] = write.document }
     case .approval: for write in applied.decidedWrites?.writes ?? [] { patches[write.key] = write.document }
-    case .command, .conflict, .copies, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .selectiveClaim, .erasure,
+    case .command, .conflict, .copies, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission,
+      .selectiveClaim, .erasure,
       .notificationClaim,
       .agentSweep:
       break

@@ -62,7 +62,8 @@ extension Entry {
     switch action {
     case .command(let command), .write(let command, _): command.facet.writes
     case .conflict(let conflict): conflict.checks
-    case .copies, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .approval, .selectiveClaim, .erasure, .notificationClaim,
+    case .copies, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .approval, .selectiveClaim,
+      .erasure, .notificationClaim,
       .agentSweep:
       []
     }

@@ -24,7 +24,8 @@ struct AskOperation: LocalOperation {
   /// Call it before the first step.
   mutating func prepareChanges(in swarm: Swarm) async throws(SwarmError) {
     guard asked.writes.contains(where: \.needsSnapshots), try await !swarm.hasOutcome(id, by: author, hash: hash),
-      try await swarm.drive(ReadOperation { [question = asked.question] in $0.core.earlierQuestion(like: question) == nil })
+      try await swarm.drive(
+        ReadOperation { [question = asked.question] in $0.core.earlierQuestion(like: question) == nil })
     else { return }
     asked = try await swarm.preparing(asked, by: author)
   }

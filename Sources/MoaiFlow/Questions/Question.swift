@@ -133,7 +133,8 @@ extension Question {
     {
       throw .invalid(field: "/role", "must have 1 to \(Question.roleBytes) bytes, and no control characters")
     }
-    if let name, !(1...Question.nameBytes ~= name.utf8.count) || name.unicodeScalars.contains(where: { $0.value < 32 }) {
+    if let name, !(1...Question.nameBytes ~= name.utf8.count) || name.unicodeScalars.contains(where: { $0.value < 32 })
+    {
       throw .invalid(field: "/name", "must have 1 to \(Question.nameBytes) bytes, and no control characters")
     }
     guard Question.timeoutRange ~= timeoutMilliseconds else {

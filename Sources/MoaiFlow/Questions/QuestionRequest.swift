@@ -44,7 +44,9 @@ package struct QuestionRequest: Sendable, Hashable {
 }
 
 extension [String: [WriteRequest]] {
-  var byExactChoice: [UTF8String: [WriteRequest]] { .init(uniqueKeysWithValues: map { (UTF8String($0.key), $0.value) }) }
+  var byExactChoice: [UTF8String: [WriteRequest]] {
+    .init(uniqueKeysWithValues: map { (UTF8String($0.key), $0.value) })
+  }
 }
 
 /// A question in the form that the journal stores.
@@ -67,7 +69,8 @@ extension PlannedQuestion {
   init(from reader: inout ByteReader) throws(DecodingFailure) {
     let command = try QuestionCommand(from: &reader)
     let changes = try reader.bool("question.changes") ? try reader.pendingChanges() : []
-    guard case .ask(let question, let writes) = command, changes.isEmpty || changes.count == question.choices.count else {
+    guard case .ask(let question, let writes) = command, changes.isEmpty || changes.count == question.choices.count
+    else {
       throw reader.failure(.malformed("must ask a question, with a change for each choice or none"), "entry.question")
     }
     self.init(question: question, writes: writes, changes: changes)
@@ -85,7 +88,8 @@ extension Swarm {
     guard asked.writes.contains(where: \.needsSnapshots) else { return prepared }
     for (choice, writes) in zip(asked.question.choices, asked.writes) {
       let field = QuestionRequest.field(of: choice, in: place)
-      prepared.changes.append(writes.needsSnapshots ? try await pendingChange(of: writes, by: author, field: field) : nil)
+      prepared.changes.append(
+        writes.needsSnapshots ? try await pendingChange(of: writes, by: author, field: field) : nil)
     }
     return prepared
   }
@@ -139,7 +143,8 @@ extension SwarmMachine {
       // A handler can ask in another swarm than that of its task.
       if let task = question.task, core.tasks[task] == nil, place.isEmpty { question.task = nil }
     } else if question.task == nil {
-      throw .invalid(field: "\(place)/name", "names a question within its task; ask in a task's handler, or give the task")
+      throw .invalid(
+        field: "\(place)/name", "names a question within its task; ask in a task's handler, or give the task")
     }
     var planned: [[KeyWrite]] = []
     for (choice, writes) in zip(question.choices, asked.writes) {
@@ -158,7 +163,8 @@ extension SwarmMachine {
     guard core.roster.isPerson(person) else {
       throw .invalid(
         field: field,
-        "\(person) is a registered agent, which cannot answer; name a person, or register it with the capability 'person'")
+        "\(person) is a registered agent, which cannot answer; name a person, or register it with the capability 'person'"
+      )
     }
   }
 }

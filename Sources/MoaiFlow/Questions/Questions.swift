@@ -1,4 +1,4 @@
-package import MoaiCRDT
+import MoaiCRDT
 
 /// What agents ask of people, for anybody to see.
 public struct QuestionReader: Sendable {
@@ -73,7 +73,8 @@ public struct QuestionDesk: Sendable {
         try await ask.prepareChanges(in: swarm)
         return try await swarm.drive(ask, waiting: limit, clock: swarm.options.clock)
       },
-      request: { RemoteRequest.post("questions", by: agent, asked.fields).with(id) }, decode: { .init(value: try QuestionStatus.form.read($0)) }, timeout: limit, isCancellable: false)
+      request: { RemoteRequest.post("questions", by: agent, asked.fields).with(id) },
+      decode: { .init(value: try QuestionStatus.form.read($0)) }, timeout: limit, isCancellable: false)
     return try await connection.run(
       operation.polling(followUp: { .get("questions", "\($0.id)") }, while: { $0.end == nil }))
   }

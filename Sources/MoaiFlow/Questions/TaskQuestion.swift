@@ -43,7 +43,9 @@ extension SwarmState {
   }
 
   mutating func noteInTask(_ end: Question.End, of id: QuestionID, _ question: Question) {
-    guard let task = question.task, let index = tasks[task]?.questions.firstIndex(where: { $0.id == id }) else { return }
+    guard let task = question.task, let index = tasks[task]?.questions.firstIndex(where: { $0.id == id }) else {
+      return
+    }
     tasks.change(task, at: revision) { $0.questions[index].end = end.redacted }
   }
 
@@ -69,7 +71,8 @@ extension SwarmState {
 extension Question.End {
   /// The same end without the values that its reason quotes.
   var redacted: Question.End {
-    Question.End(state: state, answer: answer, person: person, time: time, isApplied: isApplied, reason: reason?.redacted)
+    Question.End(
+      state: state, answer: answer, person: person, time: time, isApplied: isApplied, reason: reason?.redacted)
   }
 }
 
@@ -92,7 +95,8 @@ extension TaskQuestion {
 
   static let form = JSONRecord<TaskQuestion>(
     .field("name", \.name, .string), .field("id", \.id, .question), .field("asked_at", \.askedAt, .instant),
-    .field("state", \.state, .word), .optional("answer", \.answer, .string), .optional("answered_by", \.person, .author),
+    .field("state", \.state, .word), .optional("answer", \.answer, .string),
+    .optional("answered_by", \.person, .author),
     .optional("ended_at", \.endedAt, .instant), .optional("applied", \.isApplied, .flag)
   ) { name, id, askedAt, state, answer, person, endedAt, isApplied in
     let end = endedAt.map {

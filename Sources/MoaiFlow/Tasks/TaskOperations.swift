@@ -137,7 +137,9 @@ extension SwarmOperation {
 }
 
 extension TaskCommand {
-  fileprivate func remoteRequest(writes: [WriteRequest], asking question: QuestionRequest?, by agent: AgentID) throws(SwarmError) -> RemoteRequest {
+  fileprivate func remoteRequest(writes: [WriteRequest], asking question: QuestionRequest?, by agent: AgentID)
+    throws(SwarmError) -> RemoteRequest
+  {
     let writes: StateValue? = writes.isEmpty ? nil : .array(writes.map(\.json))
     let token = token.map { StateValue($0.description) }
     func move(_ task: TaskID, _ action: String, _ fields: KeyValuePairs<UTF8String, StateValue?> = [:]) -> RemoteRequest

@@ -32,7 +32,9 @@ extension Swarm {
     default: return []
     }
     let keys = Set(requests.filter { $0.check != nil || $0.document != nil }.map(\.key) + [addresses[0].key])
-    let snapshots = await step { machine in Dictionary(uniqueKeysWithValues: keys.map { ($0, machine.snapshot(of: $0)) }) }
+    let snapshots = await step { machine in
+      Dictionary(uniqueKeysWithValues: keys.map { ($0, machine.snapshot(of: $0)) })
+    }
     for request in requests where addresses.count < FailedPart.limit {
       guard let snapshot = snapshots[request.key] else { continue }
       for path in await versions(of: snapshot).failingPaths(of: request) {
@@ -54,7 +56,9 @@ extension Swarm {
 extension DocumentVersions {
   fileprivate func failingPaths(of request: WriteRequest) async -> [DocumentPath] {
     if let check = request.check { return (try? await verify(check)) == nil ? [check.path] : [] }
-    guard case .edits(let edits)? = request.document?.content, edits.contains(where: { $0.bounds != nil }) else { return [] }
+    guard case .edits(let edits)? = request.document?.content, edits.contains(where: { $0.bounds != nil }) else {
+      return []
+    }
     let root = currentValue()
     return edits.compactMap { edit in
       guard let bounds = edit.bounds, let amount = edit.amount, let path = DocumentPath(edit.path) else { return nil }
@@ -73,9 +77,12 @@ extension DocumentVersions {
       let base = root.map { root in
         let scope = part.path.isRoot ? nil : Token.scope(of: part.path)
         return DocumentBase(
-          .token(Token(isSent: false, revision: snapshot.revision, hash: Token.hash(of: root, in: snapshot.key), scope: scope)))
+          .token(
+            Token(
+              isSent: false, revision: snapshot.revision, hash: Token.hash(of: root, in: snapshot.key), scope: scope)))
       }
-      return FailedPart(key: snapshot.key, path: part.path, value: part.value, omittedBytes: nil, base: base ?? .revision(0))
+      return FailedPart(
+        key: snapshot.key, path: part.path, value: part.value, omittedBytes: nil, base: base ?? .revision(0))
     }
   }
 }

@@ -144,10 +144,13 @@ extension TaskAllocator {
     }
   }
 
-  private func complete(_ token: LeaseToken, result: StateValue?, writes: [WriteRequest], asking question: QuestionRequest?)
+  private func complete(
+    _ token: LeaseToken, result: StateValue?, writes: [WriteRequest], asking question: QuestionRequest?
+  )
     async throws(SwarmError)
   {
     let command = TaskCommand.complete(token, result: result, writes: [], messages: [])
-    _ = try await connection.run(.task(command, writes: writes, asking: question, by: agent, via: via, id: nil)).accepted()
+    _ = try await connection.run(.task(command, writes: writes, asking: question, by: agent, via: via, id: nil))
+      .accepted()
   }
 }

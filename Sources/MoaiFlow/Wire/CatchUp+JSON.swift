@@ -10,7 +10,8 @@ extension CatchUpItem {
       .record("about", ProposalSpecification.Subject.form.answered),
       .text("fallback", of: ProposalSpecification.Fallback.allCases.map(\.rawValue)), .text("from"), .text("sent_at"),
       .text("reply_to"),
-      .text("change"), .flag("ended_cleanly"), .number("silence_ms"), .list("holds", [.text("task_id").required, .text("title").required]),
+      .text("change"), .flag("ended_cleanly"), .number("silence_ms"),
+      .list("holds", [.text("task_id").required, .text("title").required]),
       .number("waiting_tasks"), .text("state_key"), .crdtType, .flag("deleted"), .number("number"), .text("winner"),
     ]
     + [

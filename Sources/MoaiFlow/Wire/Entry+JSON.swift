@@ -28,7 +28,8 @@ extension Entry {
     switch action {
     case .copies(let command, _): fields.add("copies", command.json)
     // Released programs read these as their released commands.
-    case .command, .write, .conflict, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .approval, .selectiveClaim, .erasure,
+    case .command, .write, .conflict, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission,
+      .approval, .selectiveClaim, .erasure,
       .notificationClaim,
       .agentSweep:
       fields.add(command.facet.name, command.facet.json)

@@ -59,7 +59,8 @@ package struct WebToken: Sendable {
 
   private static func object(_ part: ArraySlice<UInt8>, named name: String) throws(WireError) -> StateObject {
     let parser = JSONParser(limits: JSONLimits(bytes: byteLimit, depth: 16))
-    guard let bytes = decode(part), let object = try? parser.parse(approximatingLargeIntegers(in: bytes)).objectValue else {
+    guard let bytes = decode(part), let object = try? parser.parse(approximatingLargeIntegers(in: bytes)).objectValue
+    else {
       throw WireError(.root, "its \(name) must be a JSON object in base64url, without repeated fields")
     }
     return object
@@ -71,8 +72,9 @@ package struct WebToken: Sendable {
     var rest = json[...]
     var isInString = false
     while let byte = rest.first {
-      let number = isInString ? [] : rest.prefix { "0123456789+-.eE".utf8.contains($0) }
-      let token = number.isEmpty ? rest.prefix(isInString && byte == UInt8(ascii: "\\") ? 2 : 1) : number
+      let number = rest.prefix { !isInString && "0123456789+-.eE".utf8.contains($0) }
+      let isEscape = isInString && byte == UInt8(ascii: "\\")
+      let token = rest.prefix(isEscape ? 2 : max(1, number.count))
       rest = rest.dropFirst(token.count)
       result += token
       if byte == UInt8(ascii: "\"") { isInString.toggle() }

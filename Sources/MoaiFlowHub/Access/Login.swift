@@ -69,7 +69,8 @@ final class Login: Sendable {
     guard rights.isValid(at: now) else {
       // A token that expires before its first use is new, unless its holder has kept it for a long time.
       let isUnused = opened.withLock { $0 == nil }
-      throw .unauthorized("the token has expired" + (isUnused ? "; if it is new, the issuer's clock is behind the hub's" : ""))
+      throw .unauthorized(
+        "the token has expired" + (isUnused ? "; if it is new, the issuer's clock is behind the hub's" : ""))
     }
     guard now >= validFrom else {
       throw .unauthorized("the token is not valid yet; check its iat and nbf, and the issuer's clock")

@@ -20,7 +20,9 @@ extension MCPTool {
     // Some models fill in every argument. An argument that takes any value is the agent's own data. An empty
     // `if_revision` stays, so that the call can warn about it.
     for argument in arguments where !argument.isRequired && !argument.keepsEmpty && argument.schema["type"] != nil {
-      if ["", [], [:]].contains(object[argument.name]), argument.name != "if_revision" || object[argument.name] != "" { object = object.removing(argument.name) }
+      if ["", [], [:]].contains(object[argument.name]), argument.name != "if_revision" || object[argument.name] != "" {
+        object = object.removing(argument.name)
+      }
     }
     return .object(object)
   }

@@ -139,7 +139,8 @@ extension MCPToolCall {
   private func addingChanges(to item: StateObject, from resource: String, _ id: String) async -> StateObject {
     guard let changes = await backend.get(resource, id, "changes")?["changes"]?.arrayValue else { return item }
     return item.setting(
-      "changes", to: .array(changes.compactMap { $0.objectValue.map { MCPToolCall.namingItems(in: $0.removing("hash")) } }))
+      "changes",
+      to: .array(changes.compactMap { $0.objectValue.map { MCPToolCall.namingItems(in: $0.removing("hash")) } }))
   }
 
   /// Gives each step of a preview the path with IDs, which a model can also use in an edit.

@@ -142,10 +142,11 @@ extension MCPToolCall {
     }
     if failure.code == "check_failed" || failure.code == "out_of_bounds" {
       var explained = failure
-      explained.detail = failure.detail.replacing("; nothing was written", with: "") + """
-        . Nothing was written. "failed" has the current value and a new base of each part that failed, so you need not \
-        read them again. Decide again with those values, and send the whole change
-        """
+      explained.detail =
+        failure.detail.replacing("; nothing was written", with: "") + """
+          . Nothing was written. "failed" has the current value and a new base of each part that failed, so you need not \
+          read them again. Decide again with those values, and send the whole change
+          """
       return explained
     }
     guard failure.code == "condition_failed" else { return failure }

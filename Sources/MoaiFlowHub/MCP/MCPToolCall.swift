@@ -40,7 +40,8 @@ struct MCPToolCall: Sendable {
     call.confirmHandles()
     call.expandHandles()
     if call.arguments["if_revision"] == "", call.take("if_revision") != nil, call.arguments["base"] == nil {
-      call.warnings.append("if_revision was empty, so nothing guarded this write; pass the base or the revision that you read")
+      call.warnings.append(
+        "if_revision was empty, so nothing guarded this write; pass the base or the revision that you read")
     }
     let (arguments, bytes) = (call.arguments, call.budget.bytes)
     let textWarning = tool.warning(of: arguments)

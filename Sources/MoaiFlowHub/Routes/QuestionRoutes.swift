@@ -132,7 +132,8 @@ extension WireObject {
     guard let json = optional("ask") else { return nil }
     let place = place.appending("ask")
     do {
-      return try WireObject(json, at: place, allowing: Set(QuestionRequest.asked.map { UTF8String($0.name) })).question()
+      return try WireObject(json, at: place, allowing: Set(QuestionRequest.asked.map { UTF8String($0.name) }))
+        .question()
     } catch SwarmError.invalid(let field, let problem) {
       throw SwarmError.invalid(field: place.text + field, problem)
     }

@@ -269,7 +269,8 @@ extension Outcome {
 
 extension Swarm {
   fileprivate func perform(
-    _ command: TaskCommand, _ writes: [WriteRequest] = [], asking question: QuestionRequest? = nil, as author: Author, of request: HubRequest
+    _ command: TaskCommand, _ writes: [WriteRequest] = [], asking question: QuestionRequest? = nil, as author: Author,
+    of request: HubRequest
   ) async throws -> (TaskOutcome, Revision) {
     var submitted = try request.command(.task(command, writes: writes), by: author)
     submitted.question = question

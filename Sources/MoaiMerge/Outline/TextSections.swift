@@ -106,7 +106,7 @@ package struct TextSections {
   package func text(of section: Section) -> UTF8String { UTF8String(joining: lines[section.lines]) }
 
   /// The innermost section whose heading is at or before a line.
-  func section(at line: Int) -> Section? {
+  package func section(at line: Int) -> Section? {
     let after = sections.partitioningIndex { $0.lines.lowerBound > line }
     return after > 0 ? sections[after - 1] : nil
   }

@@ -166,7 +166,9 @@ struct ProposalsShow: SwarmCommand {
     lines.add("decision", status.standing)
     lines.add("body", record.specification.body.line)
     lines.add("proposed", "by \(record.author) at \(time(record.openedAt))")
-    if let task = record.specification.task { lines.add("task", "\(task)\(status.isTaskCancelled ? " (cancelled)" : "")") }
+    if let task = record.specification.task {
+      lines.add("task", "\(task)\(status.isTaskCancelled ? " (cancelled)" : "")")
+    }
     lines.add("rule", record.specification.rule.words.harmless)
     lines.add("votes", status.tally.words)
     for (option, votes) in zip(record.specification.options, record.optionVotes) {

@@ -46,7 +46,8 @@ extension DocumentLink {
       self.init(revision: revision, author: entry.author, change: .rewind, previous: 0)
     case .command, .write: self.init(entry.writes.filter { $0.key == key }, by: entry.author, at: revision)
     case .approval(_, let plan): self.init(plan.writes.filter { $0.key == key }, by: plan.author, at: revision)
-    case .conflict, .copies, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .selectiveClaim, .erasure, .notificationClaim,
+    case .conflict, .copies, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission, .selectiveClaim,
+      .erasure, .notificationClaim,
       .agentSweep:
       self.init([], by: entry.author, at: revision)
     }

@@ -33,7 +33,8 @@ extension DocumentEdit {
   var path: String {
     switch self {
     case .set(let path, _, _), .remove(let path, _), .append(_, let path), .insert(_, let path), .move(_, let path),
-      .increment(let path, _), .boundedIncrement(let path, _, _), .replaceText(_, _, let path), .section(_, _, let path):
+      .increment(let path, _), .boundedIncrement(let path, _, _), .replaceText(_, _, let path),
+      .section(_, _, let path):
       path
     }
   }
@@ -57,7 +58,8 @@ extension DocumentEdit {
       case .insert(let value, _): ["op": "insert", "value": value]
       case .move(let source, _): ["op": "move", "from": StateValue(source)]
       case .increment(_, let amount): ["op": "increment", "by": amount]
-      case .boundedIncrement(_, let amount, let bounds): ["op": "increment", "by": amount, "min": bounds.min, "max": bounds.max]
+      case .boundedIncrement(_, let amount, let bounds):
+        ["op": "increment", "by": amount, "min": bounds.min, "max": bounds.max]
       case .replaceText(let old, let new, _): ["op": "replace_text", "old": StateValue(old), "new": StateValue(new)]
       case .section(_, let edit, _): edit.fields
       }
@@ -84,7 +86,7 @@ extension DocumentEdit {
     case "append": self = .append(try fields("value").required("value"), to: path)
     case "insert": self = .insert(try fields("value").required("value"), at: path)
     case "move": self = .move(from: try fields("from").text("from").string, to: path)
-    case "increment": 
+    case "increment":
       let amount = try fields("by", "min", "max").optional("by") ?? 1
       self = .increment(path, by: amount, min: any.optional("min"), max: any.optional("max"))
     case "replace_text":

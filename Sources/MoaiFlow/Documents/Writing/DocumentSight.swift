@@ -80,7 +80,8 @@ extension DocumentWrite {
     if sight.isRecreated, sight.value != stored {
       // The written side would be computed from a value that is gone.
       if case .edits(let edits) = content, edits.contains(where: { $0.bounds != nil }) {
-        throw .invalid(field: "\(field)/base", "is from before the key was created again; a bounded increment needs no base")
+        throw .invalid(
+          field: "\(field)/base", "is from before the key was created again; a bounded increment needs no base")
       }
       sent = try applied(to: sight.value, field: field)
       if merger.conflict(.recreated, sight.value, stored, sent) == .written { value = sent }

@@ -301,7 +301,9 @@ struct EditRunner {
       span = passage.map { .lines($0.lines) } ?? .whole
       old = StateValue(wanted)
       new = StateValue(replacement)
-    case .set(_, let value, _), .append(let value, _), .insert(let value, _), .increment(_, let value), .boundedIncrement(_, let value, _): new = value
+    case .set(_, let value, _), .append(let value, _), .insert(let value, _), .increment(_, let value),
+      .boundedIncrement(_, let value, _):
+      new = value
     case .remove, .move, .section: break
     }
     merger.within(failure.path, failure.steps) { _ = $0.conflict(failure.reason, old, found, new, at: span) }

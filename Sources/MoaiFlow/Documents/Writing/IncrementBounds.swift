@@ -15,7 +15,9 @@ extension DocumentEdit {
   ///
   /// The swarm checks the bounds against the current value, so concurrent takers need no read and no retry. It refuses the
   /// whole write with ``DocumentRefusal/outOfBounds(_:_:current:)``.
-  public static func increment(_ path: String, by amount: StateValue = 1, min: StateValue?, max: StateValue? = nil) -> Self {
+  public static func increment(_ path: String, by amount: StateValue = 1, min: StateValue?, max: StateValue? = nil)
+    -> Self
+  {
     min == .none && max == .none
       ? .increment(path, by: amount) : .boundedIncrement(path, by: amount, IncrementBounds(min: min, max: max))
   }

@@ -22,7 +22,8 @@ struct JobSnapshots: Sendable {
       if let condition = write.ifRevision, try swarm.resolve(condition, field: "/if_revision") != snapshot.revision {
         throw .refused(.state(.conditionFailed(write.key, current: snapshot.revision)))
       }
-      let needsPlainWrite = snapshot.holdsCounterOrSet && !job.replacesCheckedValue(write) && !write.countsWithinBounds(on: snapshot)
+      let needsPlainWrite =
+        snapshot.holdsCounterOrSet && !job.replacesCheckedValue(write) && !write.countsWithinBounds(on: snapshot)
       if let type = snapshot.type, write.type ?? type != type || needsPlainWrite {
         var asked = CRDTType.map
         if case .value(let value) = document.content, value.objectValue == nil { asked = .register }

@@ -60,8 +60,8 @@ struct TaskAttempt: Sendable {
     let running = Task {
       do {
         let result = try await TaskAttempt.$currentTask.withValue(lease.token.task) {
- try await CopyCaller.runAsHandler { try await handler(lease) }
-}
+          try await CopyCaller.runAsHandler { try await handler(lease) }
+        }
         events.continuation.yield(.handlerEnded(.success(result)))
       } catch {
         events.continuation.yield(.handlerEnded(.failure(error)))
