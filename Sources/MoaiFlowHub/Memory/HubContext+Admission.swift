@@ -50,7 +50,11 @@ extension HubContext {
     guard let memory = swarms.memory else { return nil }
     if route.method != .get, memory.isFull { await makeRoomForGrowth(of: swarm, memory) }
     guard case let bytes = BodyBudget.workingBytes(of: body), bytes > 0 else { return nil }
-    if let swarm { swarms.pins.touch(swarm) }
+    if let swarm, let open = swarms.open(swarm) {
+      try await memory.requireRoom(for: bytes, beside: open)
+      // Other swarms close first, because this one would have to open again.
+      if bytes > memory.gauge.room { swarms.pins.keep(swarm, forMilliseconds: 2_000) }
+    }
     let reservation = memory.account.reservation(for: .work, of: swarm)
     try await reservation.reserve(MemoryNeed(bytes))
     return reservation
@@ -58,7 +62,12 @@ extension HubContext {
 
   /// Frees caches and idle swarms. If that is not enough, it waits until the ``SendMonitor`` has ended lagging streams.
   private func makeRoomForGrowth(of swarm: SwarmName?, _ memory: HubMemory) async {
-    if let swarm { swarms.pins.touch(swarm) }
+    let pin = swarm.map { swarms.pins.pin($0) }
+    memory.waitingWrites.add(1, ordering: .relaxed)
+    defer {
+      memory.waitingWrites.subtract(1, ordering: .relaxed)
+      pin?.release()
+    }
     await swarms.sweep()
     for _ in 0..<SendMonitor.pressedChecks + 2 {
       guard memory.isFull, memory.laggingStreams.load(ordering: .relaxed) > 0 else { return }

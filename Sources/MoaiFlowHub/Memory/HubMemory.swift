@@ -5,7 +5,7 @@ import Synchronization
 enum MemoryPressure: Comparable, Sendable, CaseIterable {
   case normal
   case high
-  /// Work is waiting for room, or writes are refused.
+  /// A request is waiting for room.
   case critical
 }
 
@@ -18,6 +18,8 @@ final class HubMemory: Sendable {
   let account: MemoryAccount
   /// The streams whose clients read more slowly than the hub writes. They can keep old values in memory.
   let laggingStreams = Atomic(0)
+  /// The writes that wait until their data has room to grow.
+  let waitingWrites = Atomic(0)
 
   /// Nil without a limit.
   init?(_ configuration: HubConfiguration) {
@@ -30,7 +32,7 @@ final class HubMemory: Sendable {
   }
 
   var pressure: MemoryPressure {
-    if account.isBlocked || isFull { return .critical }
+    if account.isBlocked || waitingWrites.load(ordering: .relaxed) > 0 && isFull { return .critical }
     return gauge.room(below: .relief) < 0 ? .high : .normal
   }
 
@@ -41,6 +43,13 @@ final class HubMemory: Sendable {
   func growthRefusal(dataBytes: () -> Int) -> SwarmError? {
     guard isFull, dataBytes() > Self.smallSwarmBytes || isFull(at: .smallGrowth) else { return nil }
     return gauge.refusal(of: 0)
+  }
+
+  /// Refuses work that cannot fit beside its own swarm, whatever else closes.
+  func requireRoom(for bytes: Int, beside swarm: Swarm) async throws(SwarmError) {
+    guard bytes > gauge.room, let size = await swarm.hint().size.memory else { return }
+    let held = min(size, gauge.capacity - gauge.room)
+    if bytes + held > gauge.capacity / 100 * 88 { throw gauge.refusal(of: bytes) }
   }
 
   /// Memory that is reserved does not count, because its work will free it.
