@@ -1,4 +1,5 @@
 import Logging
+import MoaiCRDT
 import MoaiFlowTesting
 import Testing
 
@@ -65,6 +66,20 @@ struct OpenSwarmTests {
     }
   }
 
+  @Test func aReleasedHintHasNoMeasuredSize() throws {
+    var writer = ByteWriter()
+    writer.signed(1)
+    writer.fixed64(7)
+    for number: Int64 in [9, 0, 0, 2] { writer.signed(number) }
+    writer.fixed64(0)
+    // The wake time and the size, and then counts.
+    let counts = 4 + TaskState.allCases.count + SwarmHint.consensusCounts.count
+    for number: Int64 in [60, 500] + repeatElement(0, count: counts) { writer.signed(number) }
+    writer.fixed64(writer.bytes.stableHash)
+    let hint = try #require(SwarmHint(decoding: writer.bytes, of: .default))
+    #expect(hint.wakeTime == 60 && hint.size == SwarmSize(data: 500, memory: nil))
+  }
+
   @Test(arguments: [("700", "900", [700, 900]), ("unlimited", "max", [])])
   func theSystemsLimitsAreFound(data: String, group: String, expected: [Int]) {
     let files = [
@@ -72,5 +87,15 @@ struct OpenSwarmTests {
       "/proc/self/cgroup": "0::/hub.service\n", "/sys/fs/cgroup/hub.service/memory.max": "\(group)\n",
     ]
     #expect(MemoryLimit.ofSystem { files[$0] }.map(\.bytes) == expected)
+  }
+
+  @Test(arguments: [("0::", "", "memory.max"), ("4:cpu,memory:", "/memory", "memory.limit_in_bytes")])
+  func theLowestEnclosingControlGroupCounts(membership: String, folder: String, file: String) {
+    let root = "/sys/fs/cgroup" + folder
+    let files = [
+      "/proc/self/cgroup": "\(membership)/apps/team/hub\n", "\(root)/\(file)": "9223372036854771712\n",
+      "\(root)/apps/\(file)": "700\n", "\(root)/apps/team/\(file)": "max\n", "\(root)/apps/team/hub/\(file)": "900\n",
+    ]
+    #expect(MemoryLimit.ofSystem { files[$0] }.map(\.bytes) == [700])
   }
 }

@@ -31,8 +31,8 @@ package final class MemoryAccount: Sendable {
     /// - Throws: `.overLimit` with the remedy, if it can never fit or the wait times out.
     package func reserve(_ need: MemoryNeed) async throws(SwarmError) { try await account.reserve(need, for: claim) }
 
-    /// Notes that the work has allocated what it reserved, and still holds it.
-    package func settle() { account.change(claim) { $0.settle(claim) } }
+    /// Notes that the work has allocated what it reserved, and still holds at most this many bytes of it.
+    package func settle(keeping bytes: Int = .max) { account.change(claim) { $0.settle(claim, keeping: bytes) } }
 
     package func release() { account.change(claim) { $0.release(claim) } }
 

@@ -128,7 +128,14 @@ package struct MemoryLedger: Sendable {
   }
 
   /// Notes that the claim has allocated what it was promised.
-  mutating func settle(_ claim: Claim) { promise(0, to: claim) }
+  ///
+  /// - Parameter kept: the most that it still holds.
+  mutating func settle(_ claim: Claim, keeping kept: Int = .max) {
+    promise(0, to: claim)
+    guard case let peak = peak(of: claim), 1..<max(1, peak) ~= kept else { return }
+    holdings[claim]?.peak = kept
+    count(kept - peak, for: claim)
+  }
 
   /// Returns false if the claim was not waiting.
   mutating func withdraw(_ claim: Claim) -> Bool {
@@ -172,7 +179,7 @@ package struct MemoryLedger: Sendable {
   /// Clients decide how long output stays, so it has a bound of its own. Each swarm can always send one response.
   private func isWithinShare(_ request: Request) -> Bool {
     guard request.claim.purpose == .output, let own = shares[request.claim.swarm]?.output, own > 0 else { return true }
-    return own + request.need.most <= capacity / 8 && output + request.need.most <= capacity / 4
+    return own + request.need.most <= capacity / 5 && output + request.need.most <= capacity / 3
   }
 
   private func hasLargePromises(beside swarm: SwarmName?) -> Bool {

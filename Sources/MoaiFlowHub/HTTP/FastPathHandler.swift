@@ -256,7 +256,7 @@ final class FastPathHandler: ChannelDuplexHandler, RemovableChannelHandler {
       let response = await hub.respondBuffered(request, by: route, segments, body)
       measurement.answered(hub.meters.of(route.path, head.method.rawValue, response.status))
       let (bytes, memory) = (response.bytes(isLast: head.isLast), response.memory)
-      memory?.didEncode()
+      memory?.didEncode(bytes)
       loop.execute {
         // The request is counted before the client can see its response.
         measurement.end()

@@ -79,7 +79,7 @@ struct BufferedResponse: Sendable {
     guard let body, let memory else {
       return Response(status: status, headers: headers, body: body.map { .init(byteBuffer: $0) } ?? .init())
     }
-    memory.didEncode()
+    memory.didEncode(body)
     let reserved = ResponseBody(contentLength: body.readableBytes) { writer in
       try await writer.write(body)
       memory.didWrite()

@@ -10,7 +10,7 @@ struct Outbox: Sendable {
     fileprivate let channel: any Channel
 
     /// Call it once the bytes are encoded.
-    func didEncode() { reservation.settle() }
+    func didEncode(_ buffer: ByteBuffer) { reservation.settle(keeping: buffer.readableBytes) }
 
     /// Call it after writing the bytes to the channel. The reservation then ends when they are sent.
     func didWrite() {

@@ -37,7 +37,7 @@ struct EventBatch {
   private mutating func add(_ event: ByteBuffer, _ parcel: Outbox.Parcel?, to writer: inout any ResponseBodyWriter)
     async throws
   {
-    parcel?.didEncode()
+    parcel?.didEncode(event)
     if unsent.readableBytes + event.readableBytes > Outbox.freeBytes { try await flush(to: &writer) }
     if unsent.readableBytes == 0 { unsent = event } else { unsent.writeImmutableBuffer(event) }
     if parcel != nil || unsent.readableBytes >= Outbox.freeBytes { try await flush(to: &writer) }

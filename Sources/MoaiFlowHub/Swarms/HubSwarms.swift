@@ -15,7 +15,7 @@ actor HubSwarms {
   let configuration: HubConfiguration
   let logger: Logger
   let loader: SwarmLoader
-  let pins: SwarmPins
+  nonisolated let pins: SwarmPins
   let memory: HubMemory?
   /// Whether what is written reaches the disk.
   let storage: StorageWatch

@@ -52,4 +52,9 @@ extension Refusal {
       .document(.checkFailed(key, try DocumentPath(checking: "/a"))),
     ]
   }
+
+  /// Their stored form is among the lines of the swarm that first has them.
+  static func laterSamples() throws -> [Refusal] {
+    [.document(.outOfBounds(try StateKey("stock"), try DocumentPath(checking: "/a"), current: "1.50"))]
+  }
 }

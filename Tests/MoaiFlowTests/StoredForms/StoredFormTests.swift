@@ -69,7 +69,7 @@ import Testing
       + Self.lines(of: EventfulSwarm(copies: ())) + Self.lines(of: EventfulSwarm(combinations: ()))
       + Self.lines(of: EventfulSwarm(changes: ())) + Self.lines(of: EventfulSwarm(erasures: ()))
       + Self.lines(of: EventfulSwarm(selectiveClaims: ())) + Self.lines(of: EventfulSwarm(ghosts: ()))
-      + Self.lines(of: EventfulSwarm(followers: ()))
+      + Self.lines(of: EventfulSwarm(followers: ())) + Self.lines(of: EventfulSwarm(taskQuestions: ()))
     let stored = try String(contentsOf: Self.file, encoding: .utf8).split(separator: "\n").map(String.init)
     guard now != stored else { return }
     let written = FileManager.default.temporaryDirectory.appending(path: "stored-forms-\(UUID().uuidString).txt")
@@ -114,7 +114,7 @@ import Testing
 
   @Test("every refusal comes back from its bytes and from its JSON as it was")
   func refusalsComeBack() throws {
-    for refusal in try Refusal.samples() {
+    for refusal in try Refusal.samples() + Refusal.laterSamples() {
       let outcome = Outcome(revision: 12, result: .refused(refusal))
       var reader = ByteReader(Self.bytes(of: outcome))
       #expect(try Outcome(from: &reader) == outcome)
@@ -127,7 +127,7 @@ import Testing
   func refusalsAreDescribed() throws {
     let described = Refusal.answered.map(\.name)
     #expect(Set(described).count == described.count)
-    for refusal in try Refusal.samples() {
+    for refusal in try Refusal.samples() + Refusal.laterSamples() {
       let names = (refusal.json.objectValue?.fields ?? []).map(\.name.string)
       #expect(Set(names).subtracting(described) == [], "\(refusal)")
     }

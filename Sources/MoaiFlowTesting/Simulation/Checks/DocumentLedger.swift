@@ -60,7 +60,7 @@ extension Entry {
     switch action {
     case .write, .conflict, .failedCheck, .failedBound: true
     case .command, .submission, .approval, .copies, .settingsChange, .selectiveClaim, .erasure, .notificationClaim,
-      .agentSweep:
+      .agentSweep, .questionPrune:
       false
     }
   }

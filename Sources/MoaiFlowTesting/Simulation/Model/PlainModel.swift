@@ -252,7 +252,7 @@ struct PlainModel {
       return verdict
     case .conflict(let conflict): return record(conflict, by: entry.author)
     // `CopyJudge` checks copies.
-    case .copies, .notificationClaim, .agentSweep: return .settings
+    case .copies, .notificationClaim, .agentSweep, .questionPrune: return .settings
     }
   }
 
