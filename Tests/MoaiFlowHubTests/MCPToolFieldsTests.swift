@@ -13,9 +13,9 @@ import Testing
     "state_set": ["replace", "share", "strategy"], "state_update": ["crdt_type", "strategy"],
     "state_delete": ["base"], "state_changes": ["limit", "origins"], "state_explain": ["element", "field", "limit"],
     "state_sync": ["all", "quorum", "strategy"], "memory_store": ["persistent"],
-    "propose": ["f", "fallback", "participation"],
+    "propose": ["f", "fallback", "participation", "task"],
     "vote": ["signature"], "send_message": ["reply_within_ms", "routed"], "read_inbox": ["reply_to"],
-    "task_claim": ["separate_files", "capability"], "reserve": ["scope"], "task_complete": ["checks"],
+    "task_claim": ["separate_files", "capability"], "reserve": ["scope"], "task_complete": ["ask", "checks"],
   ]
   /// Arguments that a tool's handler uses itself.
   private static let handled: [String: Set<String>] = [

@@ -65,16 +65,7 @@ extension ChangePreview.KeyDiff {
     var outline: (path: DocumentPath, sections: TextSections)?
     // Steps apply in ascending order, so their indexes and lines are those of the new value.
     let places = diff.map { step in
-      var (part, path) = (new, DocumentPath.root)
-      for segment in step.path.segments {
-        let item = part?[path: DocumentPath(segments: [segment])]
-        if part?.arrayValue != nil, let item, let index = Int(segment.string) {
-          path = path.appending(ListSelector.segment(of: item, at: index))
-        } else {
-          path = path.appending(segment)
-        }
-        part = item
-      }
+      let (part, path) = (new?[path: step.path], step.path.namingItems(in: new))
       guard let line = step.line, let text = part?.text else { return ChangePreview.Place(path: path, section: nil) }
       if outline?.path != step.path { outline = (step.path, TextSections(text)) }
       // Removed lines belong to the section before their place.

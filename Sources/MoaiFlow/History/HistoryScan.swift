@@ -13,7 +13,15 @@ struct HistoryScan: Sendable {
   /// The keys that a patch changed.
   private(set) var documents: Set<StateKey> = []
 
-  init(_ journal: ReplayableJournal, after start: Revision, through end: Revision) async throws(SwarmError) {
+  /// For each entry that changed the watched key: its copy, and the number of keys that it changed.
+  private(set) var watched: [Revision: (copyEdit: CopyEditStamp?, keyCount: Int)] = [:]
+  private let watchedKey: StateKey?
+
+  /// - Parameter key: if set, only this key gets a timeline.
+  init(_ journal: ReplayableJournal, after start: Revision, through end: Revision, watching key: StateKey? = nil)
+    async throws(SwarmError)
+  {
+    watchedKey = key
     let before = try await SwarmState.past(of: journal, at: start)
     self.start = before
     var walk = JournalWalk(journal, from: before, through: end)
@@ -30,6 +38,10 @@ struct HistoryScan: Sendable {
       append(.expiry, to: change.key, step, applied, state)
     }
     guard applied.hasWritten else { return }
+    if let watchedKey, case let keys = Set(applied.changes.lazy.filter { $0.agent != .journal }.map(\.key)) {
+      guard keys.contains(watchedKey) || step.entry.stateKeys.contains(watchedKey) else { return }
+      if keys.contains(watchedKey) { watched[step.revision] = (step.entry.action.copyEdit, keys.count) }
+    }
     if case .state(.rewind(let rewind)) = step.entry.command {
       let target = KeyFact.Target(rewind.target, state.agents)
       for effect in rewind.effects {
@@ -57,7 +69,7 @@ struct HistoryScan: Sendable {
     _ kind: KeyFact.Kind, to key: StateKey, _ step: JournalWalk.Step, _ applied: SwarmState.Applied, _ state: SwarmState
   ) {
     // A removal from a key that never was did nothing, and never will have.
-    guard let slot = state.state.keys.slot(of: key) else { return }
+    guard key == watchedKey ?? key, let slot = state.state.keys.slot(of: key) else { return }
     var incarnation: KeyFact.Incarnation?
     // A key that expired may be there again: the entry that let it expire has created it anew.
     if !kind.isExpiry, !state.state.keys[slot].record.isDeleted {

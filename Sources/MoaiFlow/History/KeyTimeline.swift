@@ -70,6 +70,11 @@ struct KeyTimeline: Sendable {
     }
   }
 
+  /// By the revision of each rewind, the revisions that it covers.
+  var rewinds: [Revision: [Revision]] {
+    Dictionary(uniqueKeysWithValues: covers.map { (facts[$0].revision, $1.map { facts[$0].revision }) })
+  }
+
   /// The positions that a rewind asked for now would cover: those of its target that count.
   func covered(by target: KeyFact.Target) -> [Int] {
     covered(by: target, upTo: facts.count)

@@ -55,14 +55,23 @@ struct RewindOperation: LocalOperation {
     }
     guard attempt < RewindOperation.attempts else { throw overtaken.map { SwarmError.refused($0) } ?? .busy }
     planner = RewindPlanner(
-      request: request, target: try swarm.target(of: request), head: swarm.core.revision, horizon: swarm.horizon,
+      request: request, target: try swarm.target(of: request, by: author), head: swarm.core.revision,
+      horizon: swarm.horizon,
       fits: { [options = swarm.options] in options.refusal(ofBytes: $0) == nil })
     return .read
   }
 
   mutating func read(_ journal: ReplayableJournal) async throws(SwarmError) {
-    guard let planner else { return }
-    do throws(SwarmError) { plan = .success(try await planner.plan(journal)) } catch { plan = .failure(error) }
+    guard var planner else { return }
+    do throws(SwarmError) {
+      if let key = request.undoKey {
+        let undo = UndoTarget(key: key, author: author, head: planner.head, horizon: planner.horizon)
+        planner.target = try await undo.resolving(planner.target, in: journal)
+      }
+      plan = .success(try await planner.plan(journal))
+    } catch {
+      plan = .failure(error)
+    }
   }
 
   /// Another hub may have applied the rewind just before its history was trimmed.
@@ -101,7 +110,8 @@ struct RewindOperation: LocalOperation {
     guard let planned = try plan?.get() else { throw .busy }
     guard !isDry, let command = planned.command else { return .done(planned.report) }
     // If the history was trimmed meanwhile, a retry may already have failed for that reason.
-    _ = try swarm.target(of: request)
+    _ = try swarm.target(of: request, by: author)
+    if case .agent(_, let since) = command.target { try swarm.requireKept(since) }
     let rewind = swarm.core.state.stalePart(of: command) ?? command
     return .append(
       Entry(author: author, via: via, id: id.attempt(attempt), requestHash: hash, command: .state(.rewind(rewind))))
@@ -109,7 +119,14 @@ struct RewindOperation: LocalOperation {
 }
 
 extension SwarmMachine {
-  fileprivate func target(of request: RewindRequest) throws(SwarmError) -> RewindTarget {
+  fileprivate func target(of request: RewindRequest, by author: AgentID) throws(SwarmError) -> RewindTarget {
+    if let key = request.undoKey {
+      guard core.settings.settings.policy(for: key)?.allows(author) != false else {
+        throw .refused(.state(.notAllowed(key, author)))
+      }
+      // ``UndoTarget`` finds the start of the change.
+      if case .agent(let agent, _) = request.target { return .agent(agent, since: core.revision) }
+    }
     guard request.keys.count <= RewindRequest.patternLimit else {
       throw .invalid(
         field: "/keys", "must have at most \(RewindRequest.patternLimit) patterns, not \(request.keys.count)")
@@ -217,6 +234,7 @@ extension RewindRequest {
     }
     for pattern in keys { writer.string(pattern.text.string) }
     writer.bool(isPartial)
+    if let undoKey { writer.string(undoKey.name.string) }
     var hash = StableHash()
     hash.combine(bytes: writer.bytes)
     return hash.finalize()

@@ -6,7 +6,7 @@ import MoaiCRDT
 /// swarm at both ends, about 100 bytes for each key of each entry between them, and the affected keys once more.
 struct RewindPlanner: Sendable {
   let request: RewindRequest
-  let target: RewindTarget
+  var target: RewindTarget
   /// Entries up to here are taken into account.
   let head: Revision
   let horizon: Revision
@@ -67,9 +67,10 @@ struct RewindPlanner: Sendable {
     let plain = affected.filter { !scan.documents.contains($0.key) }
     var counterfactual = Counterfactual(scan, counting: plain.mapValues(\.counts))
     if !plain.isEmpty { try await counterfactual.run(journal, after: start, through: head) }
-    var covered: [StateKey: Set<Revision>] = [:]
+    var covered: [StateKey: DocumentRewind.Scope] = [:]
     for (key, course) in affected where scan.documents.contains(key) {
-      covered[key] = Set(course.covered.compactMap { scan.timelines[key]?.facts[$0].revision })
+      let revisions = Set(course.covered.compactMap { scan.timelines[key]?.facts[$0].revision })
+      covered[key] = DocumentRewind.Scope(covered: revisions, start: max(course.needed, start + 1))
     }
     let documents = try await DocumentRewind.run(covered, scan, journal)
     var conflicts: [MergeConflict] = []

@@ -12,6 +12,8 @@ public struct RewindRequest: Sendable, Hashable {
   public var keys: [GlobPattern]
   /// Whether to go on without the keys that cannot be rewound. Otherwise one of them stops the whole rewind.
   public var isPartial: Bool
+  /// Set for an undo or a redo, which has a writer's rights. An agent as the target then means its last change.
+  package var undoKey: StateKey?
 
   public init(_ target: Target, keys: [GlobPattern] = [], isPartial: Bool = false) {
     self.target = target
@@ -24,7 +26,7 @@ public struct RewindRequest: Sendable, Hashable {
   static let patternBytes = 512
 
   func matches(_ key: StateKey) -> Bool {
-    keys.isEmpty || keys.contains { $0.matches(key.name) }
+    undoKey.map { $0 == key } ?? (keys.isEmpty || keys.contains { $0.matches(key.name) })
   }
 }
 

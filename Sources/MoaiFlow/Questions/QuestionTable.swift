@@ -49,6 +49,8 @@ struct QuestionTable: Sendable {
   private(set) var openBytes = 0
   /// In the order in which they ended.
   private var ended: [QuestionID] = []
+  /// The last entry since loading that has asked, marked or ended a question.
+  private var lastChange: Revision = 0
   var dirty: Set<QuestionID> = []
 
   subscript(id: QuestionID) -> Record? { records[id] }
@@ -65,6 +67,7 @@ struct QuestionTable: Sendable {
 
   mutating func insert(_ id: QuestionID, _ record: Record) {
     put(record, id)
+    lastChange = record.revision
     dirty.insert(id)
   }
 
@@ -73,6 +76,7 @@ struct QuestionTable: Sendable {
     for id in open where records[id]?.question.task == task && records[id]?.question.isTaskCancelled != isCancelled {
       records[id]?.question.isTaskCancelled = isCancelled
       records[id]?.revision = revision
+      lastChange = revision
       dirty.insert(id)
     }
   }
@@ -101,6 +105,7 @@ struct QuestionTable: Sendable {
     records[id]?.changes = []
     records[id]?.revision = revision
     ended.append(id)
+    lastChange = revision
     dirty.insert(id)
     while ended.count > QuestionTable.limit {
       let oldest = ended.removeFirst()
@@ -134,6 +139,11 @@ struct QuestionTable: Sendable {
 
   /// The questions that the latest entry has ended.
   func ended(at revision: Revision) -> [QuestionID] { ended.reversed().prefix { records[$0]?.revision == revision } }
+
+  /// The questions that the latest entry has asked, marked or ended.
+  func changed(at revision: Revision) -> [QuestionID] {
+    lastChange == revision ? open.filter { records[$0]?.revision == revision } + ended(at: revision) : []
+  }
 
   func page(open isOpen: Bool?, after: QuestionID?, limit: Int, at revision: Revision) -> QuestionPage {
     let ids = records.keys.filter { id in

@@ -107,8 +107,20 @@ extension RevisionReference {
 }
 
 extension RewindRequest {
-  /// `{agent_id and since, or revision, keys?, partial?}`; other fields are the caller's.
+  /// Reads `agent_id` with `since` or `last`, or `revision`, and `state_key`, `keys` and `partial`.
   package init(fields: WireObject) throws(WireError) {
+    let undoKey = try fields.name("state_key") { name throws(NameError) in try StateKey(name) }
+    let isLast = try fields.flag("last")
+    if isLast, undoKey == nil { throw WireError(fields.place.appending("state_key"), "is required with last") }
+    if undoKey != nil {
+      for name in ["since", "keys", "partial"] + (isLast ? ["revision"] : []) where fields.optional(name) != nil {
+        throw WireError(fields.place.appending(name), "cannot be combined with \(isLast ? "last" : "state_key")")
+      }
+      guard isLast || fields.optional("revision") != nil else {
+        throw WireError(
+          fields.place.appending("last"), "must be true with state_key, unless you give an undo's revision")
+      }
+    }
     let target: Target
     if let revision = try fields.reference("revision") {
       guard fields.optional("agent_id") == nil, fields.optional("since") == nil else {
@@ -124,7 +136,7 @@ extension RewindRequest {
           "the field is missing; to undo an agent's changes, give \"agent_id\" and \"since\". To undo one change, give \"revision\""
         )
       }
-      guard let since = try fields.reference("since") else {
+      guard let since = isLast ? .revision(0) : try fields.reference("since") else {
         throw WireError(fields.place.appending("since"), "the field is missing")
       }
       target = .agent(agent, since: since)
@@ -134,6 +146,7 @@ extension RewindRequest {
       keys.append(GlobPattern(try WireObject.text(value, place).string))
     }
     self.init(target, keys: keys, isPartial: try fields.flag("partial"))
+    self.undoKey = undoKey
   }
 }
 
@@ -144,9 +157,10 @@ extension RewindRequest {
     switch target {
     case .agent(let agent, let since):
       fields.add("agent_id", .string(agent.name))
-      fields.add("since", since.json)
+      if undoKey == nil { fields.add("since", since.json) } else { fields.add("last", true) }
     case .revision(let revision): fields.add("revision", revision.json)
     }
+    fields.add("state_key", undoKey.map { .string($0.name) })
     if !keys.isEmpty { fields.add("keys", .array(keys.map { .string($0.text) })) }
     if isPartial { fields.add("partial", true) }
     return fields

@@ -3,7 +3,7 @@ import MoaiFlow
 
 /// A problem document as the error that an embedded swarm would throw.
 struct HubProblem: Error, Sendable {
-  let error: SwarmError
+  var error: SwarmError
   /// As the hub said it.
   let code: String
   let detail: String

@@ -251,6 +251,10 @@ final class HubTransport: Sendable {
       if case .problem(let problem) = reply, problem.code == HubTransport.misdirected {
         return .unreached("a different hub is now listening at \(base)")
       }
+      if case .problem(var problem) = reply, response.status == .unauthorized, tokens.isRenewable {
+        problem.error = problem.error.asRefusedToken
+        return .reply(.problem(problem))
+      }
       return .reply(reply)
     } catch SwarmError.unreachable(let why) {
       return .unreached(why)
@@ -386,7 +390,9 @@ final class HubTransport: Sendable {
       let response = try await tokens.authorizing(request(call, headers)) {
         try await client.execute($0, deadline: .distantFuture)
       }
-      try await HubTransport.requireOwn(response, of: type, at: base, call)
+      do { try await HubTransport.requireOwn(response, of: type, at: base, call) } catch let error as SwarmError {
+        throw response.status == .unauthorized && tokens.isRenewable ? error.asRefusedToken : error
+      }
       note(response.headers.first(name: "Moai-Cursor"), of: call, from: asked)
       return response.body
     } catch let error as SwarmError {

@@ -67,7 +67,19 @@ extension Route {
       return .json(["watching": true])
     },
     Route(
-      .post, "\(swarm)/copies/unwatch", "Close read-only copies", needs: .read,
+      .post, "\(swarm)/copies/collect", "Open a live collection of keys or open questions on a stream", needs: .read,
+      takes: [
+        .text("stream").required, .text("copy_id").required,
+        .text("source", of: CollectionQuery.Source.allCases.map(\.rawValue)), .text("prefix"),
+        .list("fields", of: ["type": "string"]), .object("where"), .text("cursor"),
+      ], answers: [.flag("collecting").required]
+    ) { request, hub in
+      let body = try request.object()
+      try await hub.swarm(of: request).run(.collect(try CollectionOpening(fields: body), on: try body.streamID()))
+      return .json(["collecting": true])
+    },
+    Route(
+      .post, "\(swarm)/copies/unwatch", "Close read-only copies and collections", needs: .read,
       takes: [.text("stream").required, copyIDs], answers: [.flag("watching").required]
     ) { request, hub in
       let body = try request.object()

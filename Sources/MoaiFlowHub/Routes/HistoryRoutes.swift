@@ -61,7 +61,7 @@ extension Route {
       "Undo the writes of an agent (agent_id) or of one entry; author is the requesting agent", needs: .write,
       takes: [
         .text("agent_id"), .reference("since"), .reference("revision"), .list("keys", of: ["type": "string"]),
-        .flag("partial"), .flag("dry_run"), .text("author"),
+        .flag("partial"), .flag("dry_run"), .text("author"), .text("state_key"), .flag("last"),
       ],
       answers: ResponseSchema(fields: RewindReport.form.answered)
     ) { request, hub in
@@ -88,8 +88,9 @@ enum HistoryForm: String, CaseIterable {
 }
 
 extension Caller {
-  /// What an agent wrote itself it may take back; anything else needs an admin (rule §6.3).
+  /// An agent may rewind its own writes, and the swarm checks an undo. Any other rewind needs an admin (rule §6.3).
   fileprivate func require(_ rewind: RewindRequest, by author: Author) throws(Problem) {
+    if rewind.undoKey != nil { return }
     if case .agent(author.agent, _) = rewind.target { return }
     try require(.administer)
   }

@@ -167,6 +167,8 @@ struct SwarmLifecycle<Instance: Sendable>: Sendable {
   /// Responds to a swarm's callers in order of arrival, as far as its state allows.
   private mutating func serve(_ name: SwarmName, at now: Moment) {
     if case .failed(_, let end)? = places[name]?.state, now.instant >= end, places[name]?.waiting.isEmpty == false {
+      // Its deadlines must still fire if this attempt finds no room.
+      schedule.wake(name, at: now.wall + Self.visitRetry)
       move(name, to: .closed)
     }
     var waiting = places[name]?.waiting[...] ?? []

@@ -19,17 +19,19 @@ public final class SQLiteReplicaStore: ReplicaStore {
     ) STRICT, WITHOUT ROWID
     """
 
+  package let folder: String
   private let path: String
   private let queue: DatabaseQueue
   private let lock: FolderLock
   private let commits: DurableCommits
   private let isClosed = ClosedFlag()
 
-  /// Opens a folder, made if it is not there.
+  /// Opens a folder, and creates it if necessary. If this process is closing the same store, it waits for that.
   ///
   /// - Throws: `.locked` naming the holder, `.readOnly`, `.notOurs` for another program's file or a newer version's,
   ///   `.damaged`, `.full`. A file that is refused is left as it was found.
   public init(folder: String, sources: SQLiteStore.Sources = .system) async throws(JournalError) {
+    await OpenStores.waitForClosing(of: folder)
     let opened = try await onThread { () throws(JournalError) in
       try DataFolder.make(folder)
       let file = try DatabaseFile(path: PathName.of(SQLiteReplicaStore.fileName, in: folder))
@@ -41,7 +43,11 @@ public final class SQLiteReplicaStore: ReplicaStore {
     commits = DurableCommits(path: opened.path, version: SQLiteReplicaStore.version)
     queue = opened.queue
     lock = opened.lock
+    self.folder = OpenStores.realPath(of: folder)
+    OpenStores.didOpen(self.folder)
   }
+
+  deinit { if !isClosed.isSet { OpenStores.didClose(folder) } }
 
   private struct Opened: Sendable {
     let path: String
@@ -104,10 +110,23 @@ public final class SQLiteReplicaStore: ReplicaStore {
   }
 
   public func close() async throws(JournalError) {
+    try await close(deletingFiles: false)
+  }
+
+  /// Closes the store, and removes all of its files but the lock.
+  func delete() async throws(JournalError) { try await close(deletingFiles: true) }
+
+  private func close(deletingFiles: Bool) async throws(JournalError) {
     guard isClosed.set() else { return }
+    willClose()
+    defer { OpenStores.didClose(folder) }
     try await onThread { [path, queue, lock] () throws(JournalError) in
       defer { lock.release() }
       do { try queue.close() } catch { throw JournalError(error, path: path) }
+      // A log without its database would keep the folder from opening.
+      for file in deletingFiles ? [path + "-wal", path + "-shm", path] : [] where unlink(file) != 0 && errno != ENOENT {
+        throw JournalError(errno: errno, path: file)
+      }
     }
   }
 
@@ -174,6 +193,10 @@ public final class SQLiteReplicaStore: ReplicaStore {
       return .commit
     }
   }
+}
+
+extension SQLiteReplicaStore: FolderStore {
+  package func willClose() { OpenStores.willClose(folder) }
 }
 
 extension SQLiteReplicaStore: SalvageableStore {

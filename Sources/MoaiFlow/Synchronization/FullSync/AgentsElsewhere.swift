@@ -144,7 +144,7 @@ actor AgentsElsewhere {
       }
     case .fate(let request, let agent, let isWritten):
       settle(LateAnswer(request: request, agent: agent), isWritten ? .joined : .discarded)
-    case .result, .askCopies, .copiesConfirmed, .watchCopies, .unwatchCopies: break
+    case .result, .askCopies, .copiesConfirmed, .watchCopies, .unwatchCopies, .collect: break
     }
   }
 

@@ -160,6 +160,10 @@ extension Swarm {
       if machine.copyFeeds.isConnected(stream) { try? await catchUp(isLinearizable: false) }
       return watch(openings, on: stream, forwards: false)
     }
+    if case .collect(let stream, let opening) = message {
+      if machine.copyFeeds.isConnected(stream) { try? await catchUp(isLinearizable: false) }
+      return collect(opening, on: stream, forwards: false)
+    }
     if case .unwatchCopies(let stream, let copies) = message { return unwatch(copies, on: stream, forwards: false) }
     if case .copiesConfirmed(let request, let copies) = message {
       return step { $0.copyRounds.stopWaiting(for: copies, in: request) }

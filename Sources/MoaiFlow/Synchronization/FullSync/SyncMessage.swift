@@ -24,6 +24,7 @@ enum SyncMessage: Sendable, Hashable {
   /// Opens read-only copies at the hub that has the stream.
   case watchCopies(CopyStreamID, [CopyOpening])
   case unwatchCopies(CopyStreamID, [ReplicaID])
+  case collect(CopyStreamID, CollectionOpening)
 
   enum Answer: Sendable, Hashable {
     case state(SyncResponse)
@@ -35,7 +36,7 @@ enum SyncMessage: Sendable, Hashable {
 extension SyncMessage {
   var isAboutCopies: Bool {
     switch self {
-    case .askCopies, .copiesConfirmed, .watchCopies, .unwatchCopies: true
+    case .askCopies, .copiesConfirmed, .watchCopies, .unwatchCopies, .collect: true
     default: false
     }
   }
@@ -85,6 +86,10 @@ extension SyncMessage {
       writer.byte(9)
       writer.fixed64(stream)
       writer.list(openings) { $0.encode(into: &$1) }
+    case .collect(let stream, let opening):
+      writer.byte(11)
+      writer.fixed64(stream)
+      opening.wireFields.json.encode(into: &writer)
     case .unwatchCopies(let stream, let copies):
       writer.byte(10)
       writer.fixed64(stream)
@@ -124,6 +129,7 @@ extension SyncMessage {
     case 9:
       self = .watchCopies(try reader.fixed64("sync.stream"), try reader.list("sync.copies", CopyOpening.init(from:)))
     case 10: self = .unwatchCopies(try reader.fixed64("sync.stream"), try reader.copyIDs())
+    case 11: self = .collect(try reader.fixed64("sync.stream"), try CollectionOpening(from: &reader))
     case let kind: throw reader.failure(.malformed("\(kind) is not a message"), "sync")
     }
   }

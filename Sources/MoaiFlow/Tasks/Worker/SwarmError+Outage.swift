@@ -3,7 +3,7 @@ extension SwarmError {
   var isOutage: Bool {
     switch self {
     case .unreachable, .busy, .outcomeUnknown, .notCurrent, .overLimit: true
-    default: false
+    default: isRefusedToken
     }
   }
 

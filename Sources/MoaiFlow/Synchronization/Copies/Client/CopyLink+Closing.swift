@@ -18,13 +18,19 @@ public struct UnsentEdits: Sendable, Hashable, CustomStringConvertible {
   }
 }
 
+extension CopyState {
+  mutating func unsentEdits(reason: String? = nil) -> UnsentEdits? {
+    guard !value.pending.isEmpty else { return nil }
+    let shown = shown() ?? .null
+    return UnsentEdits(key: key, count: value.pending.count, value: shown, confirmed: value.confirmed, reason: reason)
+  }
+}
+
 extension CopyLink {
   func unsentEdits(of id: ReplicaID, after error: (any Error)? = nil) -> UnsentEdits? {
     if case .unsentEdits(let reported)? = error as? SwarmError { return reported.first }
-    guard var state = members[id]?.state, !state.value.pending.isEmpty else { return nil }
-    return UnsentEdits(
-      key: state.key, count: state.value.pending.count, value: state.shown() ?? .null, confirmed: state.value.confirmed,
-      reason: error.map { "\($0)" })
+    var state = members[id]?.state
+    return state?.unsentEdits(reason: error.map { "\($0)" })
   }
 
   func close(_ id: ReplicaID) async throws {
@@ -47,6 +53,7 @@ extension CopyLink {
   /// Closes a copy whose unsent edits stay in its store, so that a lost connection is not an error.
   private func closeStored(_ member: Member) async throws {
     let id = member.state.id
+    (member.storage?.store as? any FolderStore)?.willClose()
     if case .open = member.phase { member.phase = .closing }
     if active.contains(id), connection.stream != nil { _ = await drain(id) }
     stop(id, .closed)
@@ -77,7 +84,7 @@ extension CopyLink {
   }
 
   /// Flushes a closing copy in a task that the caller cannot cancel. It gives up once the copy makes no progress.
-  private func drain(_ id: ReplicaID) async -> Result<Void, SwarmError> {
+  func drain(_ id: ReplicaID) async -> Result<Void, SwarmError> {
     let watchdog = Task {
       let limit = settings.patience + settings.timeout
       var before = Int.max

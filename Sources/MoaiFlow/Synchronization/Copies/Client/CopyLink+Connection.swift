@@ -22,14 +22,19 @@ struct CopyConnection {
 extension CopyLink {
   private static let retryDelays = Duration.milliseconds(50)...Duration.seconds(2)
 
-  /// Has a new copy opened, and starts the background work for the first one.
+  /// Has a new copy opened.
   func connect(_ id: ReplicaID) {
+    connection.unopened.append(id)
+    wake()
+  }
+
+  /// Starts the background work if necessary, and has it look for requests.
+  func wake() {
     if connection.loops.isEmpty {
       let wakeUps = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
       connection.wakeUp = wakeUps.continuation
       connection.loops = [Task { await runStreams() }, Task { await runRequests(wakeUps.stream) }]
     }
-    connection.unopened.append(id)
     connection.wakeUp?.yield()
   }
 
@@ -83,20 +88,39 @@ extension CopyLink {
   private func leaveStream(after failure: SwarmError?) {
     reconnect()
     switch failure {
-    case nil, .cancelled?, .unreachable?:
-      // A stored copy opens and closes without a connection.
-      for member in active.sorted().compactMap({ members[$0] }) where member.storage != nil {
-        if case .open = member.phase { continue }
-        member.endWaits(with: .unreachable("the connection to the hub was lost"))
+    case nil, .cancelled?, .unreachable?: endWaits(duringOutage: failure)
+    case let error? where error.isRefusedToken:
+      for member in active.sorted().compactMap({ members[$0] }) {
+        member.cell.change { $0.tokenRefusal = error }
+        if case .opening = member.phase { member.endWaits(with: error) }
       }
-      guard let since = connection.downSince, settings.monotonic() - since >= settings.patience.milliseconds else {
-        return
+      for member in sortedCollections {
+        member.tokenRefusal = error
+        member.endOpening(with: error)
       }
-      let error = failure ?? .unreachable("the hub did not open the copies on its stream")
-      for id in active.sorted() { members[id]?.endWaits(with: error) }
+      endWaits(duringOutage: error)
     case let error?:
       for id in active.sorted() { stop(id, .failed(error)) }
+      for member in sortedCollections { stopCollection(member.id, error) }
     }
+  }
+
+  private var sortedCollections: [CollectionMember] { collections.values.sorted { $0.id < $1.id } }
+
+  private func endWaits(duringOutage failure: SwarmError?) {
+    // A stored copy or collection opens and closes without a connection.
+    let lost = SwarmError.unreachable("the connection to the hub was lost")
+    for member in active.sorted().compactMap({ members[$0] }) where member.storage != nil {
+      if case .open = member.phase { continue }
+      member.endWaits(with: lost)
+    }
+    for member in sortedCollections where member.store != nil { member.endOpening(with: lost) }
+    guard let since = connection.downSince, settings.monotonic() - since >= settings.patience.milliseconds else {
+      return
+    }
+    let error = failure ?? .unreachable("the hub did not open the copies on its stream")
+    for id in active.sorted() { members[id]?.endWaits(with: error) }
+    for member in sortedCollections { member.endOpening(with: error) }
   }
 
   /// Gives up the stream. Its remaining events are ignored.
@@ -106,6 +130,7 @@ extension CopyLink {
     connection.stream = nil
     connection.confirmations = []
     for id in active { members[id]?.cell.change { $0.disconnect() } }
+    for member in collections.values { member.stage = .unopened }
   }
 
   private func take(_ event: CopyEvent, on stream: CopyStreamID) {
@@ -117,6 +142,12 @@ extension CopyLink {
       connection.wakeUp?.yield()
     case .update(let update):
       for id in update.copies.compactMap({ owners[$0] }) where connection.stream == stream { take(update, for: id) }
+    case .rows(let update): if connection.stream == stream { take(update) }
+    case .refused(let copies, let reason):
+      for id in copies where connection.stream == stream {
+        stopCollection(id, .invalid(field: "", reason))
+        if let owner = owners[id] { stop(owner, .failed(.invalid(field: "", reason))) }
+      }
     case .sync(let request, let copies):
       for id in copies.compactMap({ owners[$0] }) where connection.stream == stream {
         members[id]?.cell.withState { $0.takeSync(request) }
@@ -135,7 +166,10 @@ extension CopyLink {
       if case .permanent(let reason) = error { stop(id, .failed(reason)) } else { reconnect() }
       return
     }
-    if update.isOpening { connection.downSince = nil }
+    if update.isOpening {
+      connection.downSince = nil
+      member.cell.change { $0.tokenRefusal = nil }
+    }
     if case .opening = member.phase {
       member.phase = .open
       member.waiters[0]?.end(.woken)
@@ -169,6 +203,9 @@ extension CopyLink {
     guard let stream = connection.stream else { return nil }
     connection.unopened.removeAll { !active.contains($0) }
     if let first = connection.unopened.first.flatMap({ members[$0] }) { return await open(like: first, on: stream) }
+    if let member = collections.values.lazy.filter({ $0.stage == .unopened }).min(by: { $0.id < $1.id }) {
+      return await open(member, on: stream)
+    }
     if !connection.confirmations.isEmpty {
       let (request, copies) = connection.confirmations.removeFirst()
       // The swarm asks again if this is lost.
@@ -217,25 +254,32 @@ extension CopyLink {
           : .openCopies(openings, on: stream, by: first.agent, via: first.via, isInProcess: settings.isInProcess))
     } catch {
       for member in group {
+        if error.isRefusedToken { member.cell.change { $0.tokenRefusal = error } }
         if error.isTransient { member.endWaits(with: error) } else { stop(member.state.id, .failed(error)) }
       }
       return false
     }
     guard connection.stream == stream else { return true }
     connection.unopened = connection.unopened.filter { !ids.contains(members[$0]?.openID ?? $0) }
+    expectOpenings(on: stream)
+    return true
+  }
+
+  /// Reconnects if the first update of a copy or collection does not arrive in time.
+  func expectOpenings(on stream: CopyStreamID) {
     // The updates of an embedded swarm cannot get lost.
-    guard !settings.isInProcess else { return true }
+    guard !settings.isInProcess, connection.stream == stream else { return }
     connection.openingTimeout?.end()
     connection.openingTimeout = Timeout(settings.timeout, settings.clock) {
       Task { await self.reconnectUnlessOpen(on: stream) }
     }
-    return true
   }
 
   private func reconnectUnlessOpen(on stream: CopyStreamID) {
     let waiting = Set(connection.unopened)
     guard connection.stream == stream,
       active.contains(where: { members[$0]?.state.isOpen == false && !waiting.contains($0) })
+        || collections.values.contains(where: { $0.stage == .requested })
     else { return }
     reconnect()
   }

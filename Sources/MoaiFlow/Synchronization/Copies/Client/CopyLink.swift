@@ -1,7 +1,7 @@
 package import MoaiCRDT
 import Synchronization
 
-/// Connects all copies that one client has in a swarm, through one stream and one loop of requests.
+/// Connects all copies and collections that one client has in a swarm, through one stream and one loop of requests.
 package actor CopyLink {
   /// The link's end of one copy.
   final class Member {
@@ -49,7 +49,12 @@ package actor CopyLink {
   var active: Set<ReplicaID> = []
   /// The active copies, by the IDs under which they are open.
   var owners: [ReplicaID: ReplicaID] = [:]
+  var collections: [ReplicaID: CollectionMember] = [:]
+  /// The tasks that close the stores of stopped collections.
+  var endings: [ReplicaID: Task<Void, Never>] = [:]
   var connection = CopyConnection()
+
+  var isUnused: Bool { active.isEmpty && collections.isEmpty }
 
   package init(host: any CopyHost) {
     self.host = host
@@ -175,6 +180,7 @@ package actor CopyLink {
   func stop(_ id: ReplicaID, _ end: CopyPhase) -> Task<Void, Never>? {
     guard active.remove(id) != nil, let member = members[id] else { return nil }
     member.phase = end
+    (member.storage?.store as? any FolderStore)?.willClose()
     let failure: SwarmError? = if case .failed(let error) = end { error } else { nil }
     member.endWaits(with: failure ?? .closed)
     member.reports.end(failure)
@@ -191,7 +197,7 @@ package actor CopyLink {
       } else if let stream = connection.stream {
         try? await host.run(.unwatchCopies([id], on: stream))
       }
-      if active.isEmpty { disconnect() }
+      if isUnused { disconnect() }
     }
     return member.ending
   }

@@ -49,6 +49,8 @@ package struct CopyState: Sendable {
   private var omitsBase = false
   /// Why the hub had no room for the last request.
   private var shortage: SwarmError?
+  /// Set while the hub refuses the tokens of the client's function.
+  var tokenRefusal: SwarmError?
   private var lastRequestTime: Int64?
 
   private var flushes: [Flush] = []
@@ -74,7 +76,7 @@ package struct CopyState: Sendable {
     CopyStatus(
       isConnected: isOpen, pendingEdits: value.pending.count,
       unsavedEdits: stored.map { min(value.pending.count, Int(value.lastNumber - $0.lastSaved)) } ?? 0,
-      error: stored?.failure ?? (value.pending.isEmpty ? nil : shortage))
+      error: stored?.failure ?? tokenRefusal ?? (value.pending.isEmpty ? nil : shortage))
   }
 
   /// Sets the monotonic time of the following edits and updates, in milliseconds.
@@ -247,7 +249,7 @@ package struct CopyState: Sendable {
     if let last = answered.edits.last {
       awaited = min(receipt.accepted, last.number)
       omitsBase = false
-      shortage = nil
+      (shortage, tokenRefusal) = (nil, nil)
     }
     for index in flushes.indices where flushes[index].stage == .asked {
       flushes[index].stage = .waitingFor(receipt.cursor.revision)
@@ -281,7 +283,9 @@ package struct CopyState: Sendable {
     case .overLimit:
       shortage = error
       return .retryLater
-    default: return error.isTransient ? .retryLater : .stop
+    default:
+      if error.isRefusedToken { tokenRefusal = error }
+      return error.isTransient ? .retryLater : .stop
     }
   }
 
@@ -308,7 +312,8 @@ extension SwarmError {
   /// Whether a copy tries again. A hub that is restarting reports `.closed`. If the swarm has ended, so has the stream.
   var isTransient: Bool {
     switch self {
-    case .engine(.noSuchSwarm), .engine(.invalid), .refused, .invalid, .futureRevision, .corrupt, .denied: false
+    case .engine(.noSuchSwarm), .engine(.invalid), .refused, .invalid, .futureRevision, .corrupt: false
+    case .denied: isRefusedToken
     default: true
     }
   }

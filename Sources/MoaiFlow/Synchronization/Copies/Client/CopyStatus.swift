@@ -6,7 +6,7 @@ public struct CopyStatus: Sendable, Hashable {
   public internal(set) var pendingEdits = 0
   /// The number of those edits that are not yet in the copy's store. It is 0 without a store.
   public internal(set) var unsavedEdits = 0
-  /// Why the copy has stopped, cannot write to its store, or waits for room in the swarm.
+  /// Why the copy has stopped, cannot write to its store, or waits for a valid token or for room in the swarm.
   public internal(set) var error: SwarmError?
 }
 

@@ -7,6 +7,9 @@ package enum CopyEvent: Sendable {
   case update(CopyUpdate)
   /// A full sync asks the copies to confirm once their earlier edits are decided.
   case sync(CommandID, [ReplicaID])
+  case rows(CollectionUpdate)
+  /// Read-only copies or collections are past a limit, and will not open.
+  case refused([ReplicaID], reason: String)
 }
 
 /// The version of the protocol that a stream uses.
@@ -70,6 +73,9 @@ extension CopyEvent {
     case .update(let update): ("update", CopyUpdate.form.json(of: update))
     case .sync(let request, let copies):
       ("sync", ["request_id": StateValue(request.description), "copies": JSONForm.list(.copyID).write(copies)])
+    case .rows(let update): ("rows", CollectionUpdate.form.json(of: update))
+    case .refused(let copies, let reason):
+      ("refused", ["copies": JSONForm.list(.copyID).write(copies), "detail": StateValue(reason)])
     }
   }
 
@@ -81,6 +87,10 @@ extension CopyEvent {
     case "sync":
       let fields = try WireObject(answer: data, at: .root)
       self = .sync(try fields.requestID(), try fields.copyIDs())
+    case "rows": self = .rows(try CollectionUpdate.form.read(json: data))
+    case "refused":
+      let fields = try WireObject(answer: data, at: .root)
+      self = .refused(try fields.copyIDs(), reason: try fields.text("detail").string)
     default: return nil
     }
   }

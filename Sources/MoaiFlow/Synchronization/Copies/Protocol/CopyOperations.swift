@@ -37,6 +37,15 @@ extension SwarmOperation where Value == Void {
     }
   }
 
+  package static func collect(_ opening: CollectionOpening, on stream: CopyStreamID) -> Self {
+    var fields = opening.wireFields
+    fields.add("stream", JSONForm<UInt64>.hash.write(stream))
+    return copies(RemoteRequest(method: .post, path: ["copies", "collect"], body: fields.json), marked: "collecting") {
+      await $0.collect(opening, on: stream)
+    }
+  }
+
+  /// Closes read-only copies and collections.
   package static func unwatchCopies(_ closed: [ReplicaID], on stream: CopyStreamID) -> Self {
     let body: StateValue = [
       "stream": JSONForm<UInt64>.hash.write(stream), "copies": JSONForm.list(.copyID).write(closed),

@@ -19,12 +19,13 @@ struct CopyFeeds: Sendable {
     var watchers: [ReplicaID: StateKey] = [:]
   }
 
-  /// The most read-only copies on one stream. Further ones are never opened.
+  /// The most read-only copies on one stream.
   private static let watcherLimit = 10_000
 
   private var streams: [CopyStreamID: Stream] = [:]
   private var keys: [StateKey: WatchedKey] = [:]
   private var streamOfCopy: [ReplicaID: CopyStreamID] = [:]
+  private var collections = CollectionFeeds()
 
   var isEmpty: Bool { streams.isEmpty }
 
@@ -44,6 +45,7 @@ struct CopyFeeds: Sendable {
     guard let stream = streams.removeValue(forKey: id) else { return [] }
     for key in Set(stream.copies.values).union(stream.watchers.values) { unwatch(key, on: id) { _ in true } }
     for copy in stream.copies.keys { streamOfCopy[copy] = nil }
+    collections.disconnect(id)
     return stream.copies.keys.sorted()
   }
 
@@ -51,12 +53,15 @@ struct CopyFeeds: Sendable {
   mutating func endAll(_ end: (Mailbox<CopyNews>) -> Void) {
     for (_, stream) in streams.sorted(by: { $0.key < $1.key }) { end(stream.mailbox) }
     keys = [:]
+    collections = CollectionFeeds()
   }
 
   /// Asks the copies that are attached here to confirm.
   func ask(_ copies: [ReplicaID], for request: CommandID) {
     let attached = Dictionary(grouping: copies.filter(isAttached)) { streamOfCopy[$0] ?? 0 }
-    for (stream, copies) in attached.sorted(by: { $0.key < $1.key }) { put(.sync(request, copies), in: stream) }
+    for (stream, copies) in attached.sorted(by: { $0.key < $1.key }) {
+      put(.complete(.sync(request, copies), bytes: 0), in: stream)
+    }
   }
 
   // MARK: Entries
@@ -95,6 +100,7 @@ struct CopyFeeds: Sendable {
         put(.update(update.with(newsOf: copy, since: core.revision - 1, core), nil), in: stream)
       }
     }
+    for (stream, news) in collections.news(after: applied.changes, in: core) { put(news, in: stream) }
     for copy in touched.sorted() { detachIfMoved(copy, by: entry, core) }
     if case .settings = applied.outcome.result { publishPolicies(at: cursor, core.settings.settings) }
   }
@@ -133,16 +139,27 @@ struct CopyFeeds: Sendable {
   mutating func watch(
     _ opening: CopyOpening, on id: CopyStreamID, _ snapshot: DocumentSnapshot, in core: borrowing SwarmState
   ) {
-    guard let count = streams[id]?.watchers.count, count < CopyFeeds.watcherLimit,
-      streams[id]?.watchers[opening.copy] == nil, streams[id]?.copies[opening.copy] == nil
+    guard let count = streams[id]?.watchers.count, streams[id]?.watchers[opening.copy] == nil,
+      streams[id]?.copies[opening.copy] == nil
     else { return }
+    guard count < CopyFeeds.watcherLimit else {
+      let limit = "a client can have at most \(CopyFeeds.watcherLimit) read-only copies open in a swarm"
+      return put(.refusal(of: opening.copy, "\(limit); close some, or use a collection"), in: id)
+    }
     streams[id]?.watchers[opening.copy] = opening.key
     let known = opening.cursor.flatMap { $0.epoch == core.epoch && $0.revision <= core.revision ? $0.revision : nil }
     follow(opening, on: id, from: known, openingUpdate(of: opening, on: id, snapshot, core), snapshot)
   }
 
+  /// Opens a collection on a stream of this process.
+  mutating func collect(_ opening: CollectionOpening, on id: CopyStreamID, in core: inout SwarmState, horizon: Revision)
+  {
+    if let news = collections.open(opening, on: id, in: &core, horizon: horizon) { put(news, in: id) }
+  }
+
   mutating func unwatch(_ copies: [ReplicaID], on id: CopyStreamID) {
     for copy in copies {
+      collections.close(copy, on: id)
       if let key = streams[id]?.watchers.removeValue(forKey: copy) { unwatch(key, on: id) { $0 == copy } }
     }
   }

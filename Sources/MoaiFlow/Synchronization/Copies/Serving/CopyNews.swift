@@ -6,13 +6,24 @@ enum CopyNews: Sendable {
   case opening(CopyUpdate, MissedChanges)
   /// Without a delta, the value is unchanged.
   case update(CopyUpdate, KeyDelta?)
-  case sync(CommandID, [ReplicaID])
+  /// An event that needs no more work, with its approximate size.
+  case complete(CopyEvent, bytes: Int)
 
   /// The weight at which a stream's reader is too slow and must reconnect. It is about 64 MiB of values, most of which
   /// the mailboxes share with each other and with the swarm.
   static let capacity = 16_384
 
-  var weight: Int { if case .update(_, let delta?) = self { 1 + delta.bytes >> 12 } else { 1 } }
+  static func refusal(of copy: ReplicaID, _ reason: String) -> CopyNews {
+    .complete(.refused([copy], reason: reason), bytes: 0)
+  }
+
+  var weight: Int {
+    switch self {
+    case .opening: 1
+    case .update(_, let delta): 1 + (delta?.bytes ?? 0) >> 12
+    case .complete(_, let bytes): 1 + bytes >> 12
+    }
+  }
 }
 
 /// The way in which a stream's steps change texts.

@@ -42,7 +42,7 @@ package struct CopyFeed: Sendable {
 
   private func event(for news: CopyNews) async -> CopyEvent {
     switch news {
-    case .sync(let request, let copies): return .sync(request, copies)
+    case .complete(let event, _): return event
     case .update(var update, let delta):
       let steps = await delta?.steps(in: swarm.epoch)
       update.patch = steps?.patch ?? []

@@ -27,7 +27,7 @@ final class CopyStorage {
 
 extension CopyLink {
   /// How long opening a stored copy waits for a hub that does not respond.
-  private static let connectionWait = Duration.seconds(2)
+  static let connectionWait = Duration.seconds(2)
   private static let saveRetryDelay = Duration.seconds(1)
 
   /// Opens a copy from its store. It waits for the swarm only until the first attempt to connect has ended.

@@ -131,6 +131,16 @@ struct CopyLog: Sendable {
     return recordCount + 1
   }
 
+  /// The key and kind of the copy in a store. Nil if it holds no copy of this agent in this swarm.
+  static func copy(in records: [StoredRecord], of agent: AgentID, in swarm: SwarmName) -> (StateKey, CRDTType?)? {
+    var reader = ByteReader(records.first?.bytes ?? [])
+    guard records.first?.position == header, (try? reader.varint("copy.version")) != nil,
+      let owner = try? Owner(from: &reader), let key = try? StateKey(owner.names[2])
+    else { return nil }
+    let type = CRDTType(rawValue: owner.names[3])
+    return owner == Owner(swarm: swarm, agent: agent, key: key, type: type) ? (key, type) : nil
+  }
+
   private func check(header record: StoredRecord) throws(JournalError) {
     var reader = ByteReader(record.bytes ?? [])
     guard record.position == Self.header, let version = try? reader.varint("copy.version") else {
