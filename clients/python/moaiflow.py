@@ -90,7 +90,7 @@ from typing import (
 __all__ = [
     "Answer", "Batch", "Change", "CopyChange", "CopyStatus", "Discarded", "DocumentWrite", "Draft", "Edit",
     "EditOutcome", "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory",
-    "MemoryReader", "MergeConflict", "MergeRule", "Merged", "NotTheHub", "PendingChange", "PolicyReport",
+    "MemoryReader", "MergeConflict", "MergeRule", "Merged", "NotTheHub", "OutOfBounds", "PendingChange", "PolicyReport",
     "PreparedChange", "Reading", "RefusedEdit", "Resolution", "SchemaViolation", "State", "StateReader", "StateVersion",
     "StoreError", "StoreReport", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted",
     "Transaction", "Unreachable", "UnsentEdits", "WaitEnded", "Work", "Written", "ballot", "policy_for",
@@ -221,6 +221,7 @@ class _CompletionBase(TypedDict):
 
 
 class Completion(_CompletionBase, total=False):
+    ask: dict[str, Any]
     checks: list[dict[str, Any]]
     messages: list[NewMessage]
     result: Any
@@ -295,6 +296,17 @@ class Conflict(_ConflictBase, total=False):
     state_key: str
     stored: Any
     written: Any
+
+
+class _FailedPartBase(TypedDict):
+    path: str
+    state_key: str
+
+
+class FailedPart(_FailedPartBase, total=False):
+    base: str
+    value: Any
+    value_bytes: int
 
 
 class Violation(TypedDict):
@@ -572,6 +584,20 @@ class TaskLease(TypedDict):
     token: str
 
 
+class _TaskQuestionBase(TypedDict):
+    asked_at: str
+    id: str
+    name: str
+    state: Literal["open", "answered", "expired", "withdrawn"]
+
+
+class TaskQuestion(_TaskQuestionBase, total=False):
+    answer: str
+    answered_by: str
+    applied: bool
+    ended_at: str
+
+
 class _TaskBase(TypedDict):
     agent_id: str
     attempt: int
@@ -601,6 +627,7 @@ class Task(_TaskBase, total=False):
     notes: list[Note]
     number: int
     plan: str
+    questions: list[TaskQuestion]
     ready_at: str
     result: Any
     retry_at: str
@@ -667,6 +694,7 @@ class CompletionError(_CompletionErrorBase, total=False):
     current: int
     decision: str
     expired: bool
+    failed: list[FailedPart]
     field: str
     head: int
     held: str
@@ -695,6 +723,7 @@ class CompletionError(_CompletionErrorBase, total=False):
     to: str
     token: str
     until: str | None
+    value: Any
     violations: list[Violation]
     what: str
     why: str
@@ -793,9 +822,12 @@ class Question(_QuestionBase, total=False):
     choices: list[str]
     default: str
     ended_at: str
+    name: str
     person: str
     reason: str
     role: str
+    task: str
+    task_cancelled: bool
     warning: str
 
 
@@ -846,6 +878,8 @@ class Proposal(_ProposalBase, total=False):
     options: list[str]
     participation: str | list[int]
     reason: str
+    task: str
+    task_cancelled: bool
     threshold: str | list[int]
     warning: str
     winner: str
@@ -883,6 +917,8 @@ class ProposalSummary(_ProposalSummaryBase, total=False):
     options: list[str]
     participation: str | list[int]
     reason: str
+    task: str
+    task_cancelled: bool
     threshold: str | list[int]
     winner: str
 
@@ -1032,6 +1068,7 @@ class _LogEntryBase(TypedDict):
 class LogEntry(_LogEntryBase, total=False):
     agent: dict[str, Any]
     approved_writes: list[dict[str, Any]]
+    ask: dict[str, Any]
     changes: list[Any]
     checks: list[dict[str, Any]]
     consensus: dict[str, Any]
@@ -1099,6 +1136,25 @@ class SwarmStatus(_SwarmStatusBase, total=False):
     hubs: list[dict[str, Any]]
     retention: Retention
     topology: dict[str, Any]
+
+
+class SwarmDeletion(TypedDict):
+    deleted: bool
+    revoked_tokens: list[str]
+    tokens: list[str]
+
+
+class _TrimReportBase(TypedDict):
+    entries: int
+    horizon: int
+    kept_conflicts: list[dict[str, Any]]
+    open_proposals: list[str]
+    open_questions: list[str]
+    swarm: str
+
+
+class TrimReport(_TrimReportBase, total=False):
+    ended_questions: list[str]
 
 
 class _TokenBase(TypedDict):
@@ -1197,7 +1253,7 @@ class Written:
     revision: int
     version: int
     cursor: str
-    # None if the key is absent.
+    # None if the key is absent, and after an increment with bounds.
     reading: Reading | None
     overwrote: list[Overwritten]
 
@@ -1520,1071 +1576,6 @@ def _timestamp(moment: str | datetime.datetime | None) -> str | None:
 
 def _with_timestamps(task: Mapping[str, Any]) -> dict[str, JSON]:
     return dict(task) | {name: _timestamp(task[name]) for name in ["not_before", "deadline"] if name in task}
-
-
-# _core_schemas.py: Reads pydantic's core schemas, which say how a type is validated and serialized. It does not import
-# pydantic.
-
-_CoreSchema = dict[str, Any]
-
-_SCHEMA_COLLECTIONS = ("choices", "definitions", "fields", "steps")
-
-
-def _is_pydantic_type(model: object) -> bool:
-    """Whether it is a model or a dataclass of pydantic 2."""
-    return hasattr(model, "__pydantic_validator__")
-
-
-@functools.lru_cache(maxsize=1000)
-def _adapter_for(model: Any) -> Any:
-    return sys.modules["pydantic"].TypeAdapter(model)
-
-
-def _core_schema(model: Any) -> _CoreSchema:
-    # Reading the placeholder of a model with `defer_build` builds the schema.
-    return dict(_adapter_for(model).core_schema)
-
-
-def _inner_schemas(schema: _CoreSchema) -> Iterator[_CoreSchema]:
-    for name, part in schema.items():
-        if name in _SCHEMA_COLLECTIONS or name.endswith("schema"):
-            is_named = name in _SCHEMA_COLLECTIONS and isinstance(part, dict)
-            for each in part.values() if is_named else part if isinstance(part, list) else [part]:
-                # The member of a union can have a label.
-                inner = each[0] if isinstance(each, tuple) else each
-                if isinstance(inner, dict):
-                    yield inner
-
-
-def _all_schemas(schema: _CoreSchema, config: _CoreSchema | None = None) -> Iterator[tuple[_CoreSchema, _CoreSchema]]:
-    """Yields the schema and all that it contains, each with the config that applies to it."""
-    config = schema.get("config", config) or {}
-    yield schema, config
-    for inner in _inner_schemas(schema):
-        yield from _all_schemas(inner, config)
-
-
-def _has_own_serializer(schema: _CoreSchema) -> bool:
-    """Whether the program chooses the JSON. pydantic's serializers for paths, URLs and the like write what it reads."""
-    serializer = schema.get("serialization", {})
-    return serializer.get("type") == "format" or _is_programs_function(serializer.get("function"))
-
-
-def _has_own_validator(schema: _CoreSchema) -> bool:
-    function = schema.get("function")
-    validator = function.get("function") if isinstance(function, dict) else None
-    # pydantic builds some containers by calling their class.
-    return _is_programs_function(validator) and getattr(validator, "__module__", None) != "collections"
-
-
-def _runs_hooks(root: _CoreSchema) -> bool:
-    """Whether reading an instance's JSON can call the program's own code, which may have side effects."""
-    return any(_has_hook(schema) for schema, _ in _all_schemas(root))
-
-
-def _has_hook(schema: _CoreSchema) -> bool:
-    if _has_own_validator(schema) or schema.get("post_init") or schema.get("custom_init"):
-        return True
-    if schema.get("type") in ("model", "dataclass"):
-        return hasattr(schema["cls"], "__del__") or schema["cls"].__new__ is not object.__new__ or (
-            _has_own_serializer(schema) and _has_default_factory(schema))
-    # A default factory runs only for a field that the JSON lacks.
-    is_omitted = schema.get("serialization_exclude") or "serialization_exclude_if" in schema
-    return bool(is_omitted or schema.get("init") is False) and _has_default_factory(schema)
-
-
-def _has_default_factory(root: _CoreSchema) -> bool:
-    return any(schema.get("default_factory") not in (None, dict, list, set) for schema, _ in _all_schemas(root))
-
-
-def _is_programs_function(function: object) -> bool:
-    while isinstance(function, functools.partial):
-        function = function.func
-    module = getattr(function, "__module__", None) or ""
-    return function is not None and module.partition(".")[0] != "pydantic"
-
-
-@functools.lru_cache(maxsize=1000)
-def _can_hold_numeric_strings(model: Any) -> bool:
-    """Whether a pydantic type declares a quantity that it can store as a string."""
-    return any(
-        schema["type"] in ("decimal", "timedelta")
-        or (_has_own_serializer(schema) and _unwrapped_schema(schema)["type"] in ("int", "float"))
-        for schema, _ in _all_schemas(_core_schema(model)) if "type" in schema)
-
-
-def _unwrapped_schema(schema: _CoreSchema) -> _CoreSchema:
-    """The schema without its default, its validators and its None."""
-    while schema["type"] in ("default", "nullable", "function-before", "function-after", "function-wrap"):
-        schema = schema["schema"]
-    return schema
-
-
-# _field_names.py: Lets a model read a field with a one-way alias under the name that a write of the whole model gives
-# it. Such a field has two names in stored values, because a copy adds it under the name that the model reads. If both
-# are stored, the name that the model reads wins.
-
-_FIELD_LISTS = ("model-fields", "dataclass-args", "typed-dict")
-_WRAPPED_SCHEMAS = ("schema", "json_schema", "lax_schema", "arguments_schema")
-
-
-@dataclass(frozen=True)
-class _FieldNames:
-    attribute: str
-    schema: _CoreSchema
-    # In order of preference. An AliasPath has only its first name here.
-    read: tuple[str, ...]
-    # The names in a write of the whole model, and those of them that another field reads.
-    written: tuple[str, ...]
-    taken: tuple[str, ...]
-
-    @property
-    def others(self) -> tuple[str, ...]:
-        """The names that also mean this field, beside the one that a copy adds."""
-        return tuple(name for name in self.written if name != self.read[0] and name not in self.taken)
-
-
-def _field_names(fields: Mapping[str, _CoreSchema], config: Mapping[str, Any]) -> list[_FieldNames]:
-    paths = {name: _read_paths(name, field, config) for name, field in fields.items()}
-    readable = {path[0] for each in paths.values() for path in each}
-    found = []
-    for name, declared in fields.items():
-        read = tuple(path[0] for path in paths[name])
-        written = [declared.get("serialization_alias", name)]
-        # Outside a model, a dataclass is written without its aliases.
-        if declared.get("type") == "dataclass-field" and name not in written:
-            written.append(name)
-        if declared.get("serialization_exclude") or any(len(path) > 1 for path in paths[name]):
-            written = []
-        taken = tuple(each for each in written if each in readable and each not in read)
-        found.append(_FieldNames(name, declared.get("schema", {}), read, tuple(written), taken))
-    return found
-
-
-def _read_paths(name: str, field: _CoreSchema, config: Mapping[str, Any]) -> list[list[Any]]:
-    alias = field.get("validation_alias", name) if config.get("validate_by_alias") is not False else name
-    paths = [[alias]] if isinstance(alias, str) else alias if isinstance(alias[0], list) else [alias]
-    return [*paths, [name]] if config.get("validate_by_name") or config.get("populate_by_name") else paths
-
-
-def _named_fields(schema: _CoreSchema) -> dict[str, _CoreSchema]:
-    fields = schema.get("fields", {})
-    return fields if isinstance(fields, dict) else {field["name"]: field for field in fields}
-
-
-@dataclass(frozen=True)
-class _Readable:
-    value: JSON
-    # How well the stored value fits the schema, which selects the member of a union.
-    fit: float = 0
-    # The fields whose names have different values: each field, the name that is read and the name that is ignored.
-    hidden: tuple[tuple[str, str, str], ...] = ()
-
-
-_Results = dict[tuple[int, int], _Readable]
-
-
-class _NameReader:
-    def __init__(self, root: _CoreSchema) -> None:
-        self._root = root
-        self._definitions = {each["ref"]: each for each, _ in _all_schemas(root) if "ref" in each}
-        self._classes = {
-            id(each): (_field_names(_named_fields(each), config), config) for each, config in _all_schemas(root)
-            if each.get("type") in _FIELD_LISTS}
-        self.has_other_names = any(field.others for fields, _ in self._classes.values() for field in fields)
-
-    def readable(self, stored: JSON) -> _Readable:
-        """Gives each field the name that its model reads, at any depth. Does not change `stored`."""
-        return self._convert(stored, self._root, {}) if self.has_other_names else _Readable(stored)
-
-    def _convert(self, value: JSON, schema: _CoreSchema, results: _Results) -> _Readable:
-        if not isinstance(value, (dict, list)):
-            return _Readable(value)
-        # Without this cache, a recursive union would take exponential time.
-        key = (id(value), id(schema))
-        if key not in results:
-            results[key] = self._convert_container(value, schema, results)
-        return results[key]
-
-    def _convert_container(self, value: JSON, schema: _CoreSchema, results: _Results) -> _Readable:
-        kind = schema.get("type")
-        if kind == "definition-ref":
-            return self._convert(value, self._definitions[schema["schema_ref"]], results)
-        if kind in ("union", "tagged-union"):
-            members = (self._convert(value, member, results) for member in _inner_schemas(schema))
-            return max(members, key=lambda member: member.fit)
-        if kind == "chain":
-            return self._convert(value, schema["steps"][0], results)
-        for name in _WRAPPED_SCHEMAS:
-            if isinstance(schema.get(name), dict):
-                return self._convert(value, schema[name], results)
-        if isinstance(value, dict) and kind in _FIELD_LISTS:
-            return self._convert_fields(value, schema, results)
-        if isinstance(value, dict) and (kind in ("any", "dict") or "values_schema" in schema):
-            inner = schema.get("values_schema")
-            parts = [self._convert(item, inner, results) if inner else _Readable(item) for item in value.values()]
-            return _joined({name: part.value for name, part in zip(value, parts, strict=True)}, parts, len(value))
-        if isinstance(value, list) and kind not in _FIELD_LISTS and (schemas := _item_schemas(schema)):
-            parts = [
-                self._convert(item, schemas[min(index, len(schemas) - 1)], results) for index, item in enumerate(value)]
-            return _joined([part.value for part in parts], parts, 0)
-        return _Readable(value, 0 if kind in ("any", "list", "function-plain") else -math.inf)
-
-    def _convert_fields(self, stored: dict[str, JSON], schema: _CoreSchema, results: _Results) -> _Readable:
-        fields, config = self._classes[id(schema)]
-        ignores_extras = (schema.get("extra_behavior") or config.get("extra_fields_behavior") or "ignore") == "ignore"
-        value = dict(stored)
-        parts = []
-        for each in fields:
-            names = [name for name in (*each.read, *each.others) if name in stored]
-            if not names:
-                is_required = each.schema.get("type") != "default" and schema["type"] != "typed-dict"
-                parts.append(_Readable(None, -math.inf if is_required else 0))
-                continue
-            name, item = names[0], stored[names[0]]
-            part = self._convert(item, each.schema, results)
-            is_read = name in each.read
-            # Where it does no harm, the written name stays, because a program's own validator may look for it.
-            for other in () if ignores_extras else set(each.others) - {name if is_read else None}:
-                value.pop(other, None)
-            value[name if is_read else each.read[0]] = part.value
-            place = f"{config.get('title', 'TypedDict')}.{each.attribute}"
-            hidden = tuple(
-                (place, name, other) for other in each.written
-                if other in names and other not in each.taken and stored[other] != item)
-            # A member that reads the name itself is preferred.
-            fit = (1 if is_read else 0.99) if _fits_literal(item, each.schema) else -math.inf
-            parts += [part, _Readable(None, fit, hidden)]
-        if extras := schema.get("extras_schema"):
-            for name in value.keys() - {name for each in fields for name in each.read}:
-                parts.append(self._convert(stored[name], extras, results))
-                value[name] = parts[-1].value
-        return _joined(value, parts, 0)
-
-
-@functools.lru_cache(maxsize=1000)
-def _name_reader(model: Any) -> _NameReader:
-    return _NameReader(_core_schema(model))
-
-
-def _joined(value: JSON, parts: Iterable[_Readable], fit: float) -> _Readable:
-    hidden: dict[tuple[str, str, str], None] = {}
-    for part in parts:
-        fit += part.fit
-        hidden |= dict.fromkeys(part.hidden)
-    return _Readable(value, fit, tuple(hidden))
-
-
-def _item_schemas(schema: _CoreSchema) -> list[_CoreSchema]:
-    """The last schema also applies to all further items. A named tuple has arguments or fields."""
-    items = schema.get("items_schema") or schema.get("arguments_schema") or schema.get("fields") or []
-    return items if isinstance(items, list) else [items]
-
-
-def _fits_literal(value: JSON, schema: _CoreSchema) -> bool:
-    expected = _unwrapped_schema(schema).get("expected")
-    return expected is None or value is None or value in [getattr(each, "value", each) for each in expected]
-
-
-# _printable.py: Escapes the characters with which another agent's text could control a terminal or forge a line of a
-# log.
-
-# Control characters, line separators, bidirectional controls, and surrogates, which a stream can write as raw bytes.
-_UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
-_SHORT_ESCAPES = {"\n": r"\n", "\r": r"\r", "\t": r"\t"}
-
-
-def _printable(text: str) -> str:
-    """Returns one line, with escapes as in JSON."""
-    return _UNPRINTABLE.sub(lambda match: _SHORT_ESCAPES.get(match[0], f"\\u{ord(match[0]):04x}"), text)
-
-
-class _PrintableLines(str):
-    """A log message whose line breaks are the client's own, so the logger's filter keeps them."""
-
-    __slots__ = ()
-
-
-def _printable_lines(*lines: str) -> _PrintableLines:
-    return _PrintableLines("\n".join(map(_printable, lines)))
-
-
-def _printable_cause(error: Exception) -> Exception | None:
-    """The error to raise from. A traceback prints a cause unchanged, so one with such characters is left out."""
-    return None if _UNPRINTABLE.search(str(error).replace("\n", "")) else error
-
-
-class _PrintableError(Exception):
-    """An error whose message is safe to print. Its attributes keep the original text."""
-
-    def __str__(self) -> str:
-        return _printable(self._message())
-
-    def _message(self) -> str:
-        return super().__str__()
-
-
-def _escape_record(record: logging.LogRecord) -> bool:
-    """A logger's filter that makes each message and traceback safe to print."""
-    # If the message cannot be formatted, the handler reports that.
-    with contextlib.suppress(Exception):
-        message = record.getMessage()
-        if _UNPRINTABLE.search(message) and not isinstance(record.msg, _PrintableLines):
-            record.msg, record.args = _printable(message), ()
-    if record.exc_info:
-        lines = logging.Formatter().formatException(record.exc_info).split("\n")
-        if any(map(_UNPRINTABLE.search, lines)):
-            # Some handlers ignore `exc_text` and format the exception again.
-            record.exc_text, record.exc_info = "\n".join(map(_printable, lines)), None
-    return True
-
-
-# _errors.py: The exceptions that the clients raise, and the logger for errors that they handle.
-
-_log = logging.getLogger("moaiflow")
-_log.addFilter(_escape_record)
-
-# The hub's limit for the reason of a task's failure.
-_MAX_REASON_BYTES = 1024
-# The hub's limit for the delay before a retry.
-_MAX_RETRY_DELAY_MS = 366 * 86_400_000
-# The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts.
-_CONCLUSIVE_STATUSES = (409, 412, 422)
-
-
-class HubError(_PrintableError):
-    """The hub rejected a request. The attributes come from its problem details (RFC 9457)."""
-
-    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
-        self.status = status
-        # A stable error code for programs to check.
-        self.code: str = problem.get("code", "unknown")
-        self.detail: str = problem.get("detail", "")
-        # A JSON Pointer to the invalid field.
-        self.field: str | None = problem.get("field")
-        self.problem = problem
-        # The request's method and URL.
-        self.request = request
-        # Whether an earlier attempt of this request may have been applied.
-        self._was_retried = False
-        # Whether the write may have been applied despite this error. It must then not be repeated under a new id.
-        self._may_have_applied = _reports_applied_write(problem)
-        # Whether the hub refused a token from a function, which may later return a valid one.
-        self._awaits_token = False
-        location = f"{self.field}: " if self.field and self.field not in self.detail else ""
-        super().__init__(f"{status} {self.code}: {location}{self.detail}" + (f" ({request})" if request else ""))
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        # By default, unpickling passes only the message to __init__. That fails, and breaks a process pool.
-        return type(self), (self.status, self.problem, self.request)
-
-    def _note_lost_response(self) -> None:
-        """Records that an earlier attempt of the write has an unknown outcome."""
-        if self.status not in _CONCLUSIVE_STATUSES and not self._may_have_applied:
-            self._may_have_applied = True
-            self.args = (f"{self.args[0]}; an earlier attempt may have been applied, so check before you repeat it",)
-
-
-class LeaseLost(HubError):
-    """The lease expired, its agent failed, or its task ended. The hub rejects all further requests with its token."""
-
-
-class MergeConflict(HubError):
-    """A document write conflicts with the stored value, so nothing was written. Pass this error to `State.settle`."""
-
-    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
-        super().__init__(status, problem, request)
-        # The id under which the hub keeps the write, or None if it was not kept.
-        self.id: int | None = problem.get("conflict_id")
-        # The first 20 conflicts, with their values shortened, and the number of all of them.
-        self.conflicts: list[Conflict] = problem.get("conflicts", [])
-        self.conflict_count: int = problem.get("conflict_count", len(self.conflicts))
-
-
-class SchemaViolation(HubError):
-    """The value after a write would break the schema of its key's policy, so nothing was written."""
-
-    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
-        super().__init__(status, problem, request)
-        self.key: str = problem.get("state_key", "")
-        # Each has the `path` in the value, the schema's `rule` and a `message`.
-        self.violations: list[Violation] = problem.get("violations", [])
-
-
-class InvalidDocument(_PrintableError, ValueError):
-    """The value of a typed copy or transaction, or an edit of it, does not fit its type. A copy keeps working."""
-
-    def __init__(self, message: str, key: str, value: JSON) -> None:
-        super().__init__(message, key, value)
-        self.key = key
-        # The copy's value as plain JSON, without the invalid edit.
-        self.value = value
-
-    def _message(self) -> str:
-        return str(self.args[0])
-
-
-class TaskExpired(HubError):
-    """The task finished, and the hub has since removed it with its result."""
-
-
-class TaskNotCompleted(_PrintableError):
-    """The task has no result, because it is dead, cancelled or unfinished. `task` has its state and its failures."""
-
-    def __init__(self, task: Task) -> None:
-        super().__init__(task)
-        self.task = task
-
-    def _message(self) -> str:
-        state = self.task["state"]
-        failures = self.task["failures"]
-        cause = f" (last failure: {failures[-1]['reason']})" if failures else ""
-        advice = "requeue it to run it again" if state in ("dead", "cancelled") else "pass wait_ms to wait longer"
-        return f"task {self.task['id']} has no result because it is {state}{cause}; {advice}"
-
-
-class EditRejected(_PrintableError):
-    """The hub rejected an edit of a synchronized copy, so the copy no longer shows it."""
-
-    def __init__(self, code: str, detail: str, operations: list[Operation]) -> None:
-        super().__init__(code, detail, operations)
-        self.code = code
-        self.detail = detail
-        # The edit of a counter, set, map or register has operations, and that of a document has a patch.
-        self.operations = operations
-        self._patch: list[dict[str, JSON]] | Callable[[], list[dict[str, JSON]]] = []
-        # The id under which the hub keeps a conflicting edit for `State.settle`, and its first 20 conflicts.
-        self.conflict_id: int | None = None
-        self.conflicts: list[Conflict] = []
-        # The parts of the merged value that would have broken the key's schema.
-        self.violations: list[Violation] = []
-        # The number of later edits that were also rejected since the previous flush, and the first 100 of them.
-        self.other_count: int = 0
-        self.others: list[EditRejected] = []
-        # Whether `EditOutcome.wait` has raised it.
-        self._was_awaited = False
-
-    @property
-    def patch(self) -> list[dict[str, JSON]]:
-        if callable(patch := self._patch):
-            self._patch = patch = patch()
-        return patch
-
-    @patch.setter
-    def patch(self, patch: list[dict[str, JSON]]) -> None:
-        self._patch = patch
-
-    def _message(self) -> str:
-        return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")
-
-
-class _EditTooLarge(EditRejected, ValueError):
-    """The copy has refused an edit that the hub would reject for its size. Programs catch either base class."""
-
-    def __init__(self, detail: str) -> None:
-        super().__init__("value_too_large", detail, [])
-        self.args = (detail,)
-
-    def _message(self) -> str:
-        return self.detail
-
-
-class StoreError(_PrintableError):
-    """The store of a synchronized copy cannot be opened, saved or removed."""
-
-    def __init__(self, code: str, detail: str) -> None:
-        super().__init__(code, detail)
-        # One of store_locked, store_mismatch, store_too_new, store_damaged, store_failed and store_unsent.
-        self.code = code
-        self.detail = detail
-
-    def _message(self) -> str:
-        return self.detail
-
-
-class NotTheHub(HubError):
-    """Something else responded at the hub's address, such as a redirect, a login page or another server.
-
-    If the request was a write, check whether it was applied. A hub behind that server may have received it.
-    """
-
-
-class Unreachable(_PrintableError):
-    """The retries ran out. A write may or may not have been applied, and is safe to repeat with the same `id`."""
-
-
-class TaskFailure(Exception):
-    """Raise this from a handler or a `working` block to control whether and when the task is retried.
-
-    With `retry=False`, the task becomes dead at once. `after_ms` replaces the worker's backoff for this attempt.
-    """
-
-    def __init__(self, reason: str, *, retry: bool = True, after_ms: float | None = None) -> None:
-        super().__init__(reason)
-        self.retry = bool(retry)
-        self.after_ms: int | None = None
-        if after_ms is not None and not math.isnan(after_ms):
-            # A computed delay can be fractional or out of range, which the hub would reject.
-            self.after_ms = math.ceil(max(0, min(after_ms, _MAX_RETRY_DELAY_MS)))
-
-
-class WaitEnded(BaseException):
-    """`end_waits` interrupted the call. This is not an `Exception`, so it also ends loops that ignore all errors."""
-
-    # Whether an attempt of the interrupted request may have been applied.
-    _may_be_applied = True
-
-
-def _reports_applied_write(problem: dict[str, JSON]) -> bool:
-    """Whether the hub has handled the request before, and no longer has its response."""
-    if problem.get("code") == "trimmed":
-        # Hubs up to 0.5.0 have one code for this and for a stale base.
-        return "horizon" in problem and "state_key" not in problem
-    return problem.get("code") == "already_applied"
-
-
-def _is_transient(error: HubError | Unreachable) -> bool:
-    """Whether the same request may succeed later. Only the hub itself can reject a request for good."""
-    if isinstance(error, (NotTheHub, Unreachable)):
-        return True
-    return error.status in (408, 429) or error.status >= 500 or error._awaits_token
-
-
-def _failure_reason(error: BaseException) -> str:
-    """Describes an exception within the hub's limit for the reason of a failure."""
-    message = str(error).strip() if isinstance(error, TaskFailure) else ""
-    reason = message or "".join(traceback.format_exception_only(error)).strip()
-    return reason.encode(errors="replace")[:_MAX_REASON_BYTES].decode(errors="ignore")
-
-
-# _patterns.py: Translates pydantic's regular expressions for the hub, whose `\w`, `\d`, `\s` and `.` are those of
-# JavaScript.
-
-# The members of each class in Rust, which pydantic uses by default, and in Python.
-_RUST_CLASSES = {"d": r"\p{Nd}", "s": r"\p{White_Space}", "w": r"\p{Alphabetic}\p{M}\p{Nd}\p{Pc}\u200c\u200d"}
-_PYTHON_CLASSES = {"d": r"\p{Nd}", "s": r"\p{White_Space}\x1c-\x1f", "w": r"\p{L}\p{N}_"}
-_ASCII_CLASSES = {"d": "0-9", "s": r"\t-\r ", "w": "0-9A-Za-z_"}
-_HUB_PROPERTY = re.compile(
-    r"L[ultmo]?|M[nce]?|N[dlo]?|P[cdseifo]?|S[mcko]?|Z[slp]?|C[cfson]?|Alphabetic|White_Space|Emoji|Emoji_Presentation"
-    r"|ASCII|Letter|(Lower|Upper)case_Letter|Mark|Number|Decimal_Number|Punctuation|Symbol|Separator|Control")
-_PATTERN_TOKEN = re.compile(
-    r"\\[pPxuU]\{[^}]*\}|\\[pP].|\\x..|\\u....|\\U........|\\.|\(\?P?<\w+>|\(\?.|([*+?]|\{[\d,]+\})[?+]?|.", re.DOTALL)
-_CLASS_TOKEN = re.compile(r"\\[pPxuU]\{[^}]*\}|\\[pP].|\\x..|\\u....|\\U........|\\.|&&|--|~~|.", re.DOTALL)
-_LEADING_FLAGS = re.compile(r"\(\?([a-z]+)\)")
-# The hub compiles a copy of a part for each repetition, and has room for 20,000 instructions.
-_MAX_REPETITIONS = 5000
-
-
-class _UntranslatablePattern(Exception):
-    """The message names the syntax that the hub lacks."""
-
-
-class _PatternTranslator:
-    def __init__(self, source: str, python_flags: int | None = None) -> None:
-        """`python_flags` is None if the pattern is for Rust's engine."""
-        self._is_python = python_flags is not None
-        self._flags = {
-            letter for letter, flag in zip("aimsx", (re.A, re.I, re.M, re.S, re.X), strict=True)  # noqa: FURB167
-            if flag & (python_flags or 0)}
-        if leading := _LEADING_FLAGS.match(source):
-            self._flags |= set(leading[1])
-        self._source = source
-        self._position = leading.end() if leading else 0
-        self._classes = _ASCII_CLASSES if "a" in self._flags else _PYTHON_CLASSES if self._is_python else _RUST_CLASSES
-
-    def translate(self) -> str:
-        """Returns a pattern that matches the same texts. Raises _UntranslatablePattern."""
-        if unknown := self._flags - set("asu"):
-            raise _UntranslatablePattern(f"the flag (?{min(unknown)})")
-        parts = []
-        was_quantifier = False
-        while self._position < len(self._source):
-            token = self._take(_PATTERN_TOKEN)
-            is_quantifier = token[0] in "*+?" or (token[0] == "{" and len(token) > 1)
-            if is_quantifier and was_quantifier:
-                raise _UntranslatablePattern("a repeated quantifier")
-            parts.append(self._quantifier(token) if is_quantifier else self._atom(token))
-            was_quantifier = is_quantifier
-        return "".join(parts)
-
-    def _take(self, pattern: re.Pattern[str]) -> str:
-        match = pattern.match(self._source, self._position)
-        if match is None:
-            raise _UntranslatablePattern("an unclosed class")
-        self._position = match.end()
-        return match[0]
-
-    def _quantifier(self, token: str) -> str:
-        is_long = any(int(count) > _MAX_REPETITIONS for count in re.findall(r"\d+", token))
-        if is_long or token[1:].endswith("+"):
-            raise _UntranslatablePattern(f"the quantifier {token}")
-        return token.replace("{,", "{0,")
-
-    def _atom(self, token: str) -> str:
-        if token == "[":
-            return self._bracketed_class()
-        if token == ".":
-            return r"[\s\S]" if "s" in self._flags else r"[^\n]"
-        if token == "$" and self._is_python:
-            return r"(?=\n?$)"
-        if token in (r"\A", r"\z", r"\Z"):
-            return "^" if token == r"\A" else "$"
-        if token.startswith("(?"):
-            if token.endswith(">") and len(token) > len("(?>"):
-                return "("
-            if token[2] not in ":=!":
-                raise _UntranslatablePattern(f"the group {token}")
-        elif members := self._class_members(token):
-            return f"[{'^' if token[1].isupper() else ''}{members}]"
-        return self._character(token)
-
-    def _class_members(self, token: str) -> str | None:
-        return self._classes.get(token[1:].lower()) if token[0] == "\\" else None
-
-    def _character(self, token: str) -> str:
-        if token[0] != "\\":
-            return token
-        letter, name = token[1:2], token[2:].strip("{}")
-        if letter in ("p", "P") and _HUB_PROPERTY.fullmatch(name):
-            return f"\\{letter}{{{name}}}"
-        if letter in ("x", "u", "U"):
-            return token if letter != "U" and "{" not in token else f"\\u{{{name}}}"
-        if letter == "a":
-            return r"\x07"
-        is_boundary = letter in ("<", ">") and not self._is_python
-        if is_boundary or (letter.isalnum() and letter not in "tnvfr"):
-            raise _UntranslatablePattern(token)
-        return token
-
-    def _bracketed_class(self) -> str:
-        is_negated = self._take(re.compile(r"\^?")) == "^"
-        members = r"\]" if self._take(re.compile(r"\]?")) else ""
-        # The hub has no nested classes, so each of \W, \D and \S becomes a class of its own.
-        complements = []
-        while (token := self._take(_CLASS_TOKEN)) != "]":
-            if not self._is_python and token in ("[", "&&", "--", "~~"):
-                raise _UntranslatablePattern(f"{token} in a class")
-            if not (named := self._class_members(token)):
-                members += r"\[" if token == "[" else self._character(token)
-                continue
-            # A hyphen after a class is literal, but must not start a range from the class's last member.
-            hyphen = self._take(re.compile(r"(-(?!-))?")) and r"\-"
-            complements += [named] if token[1].isupper() else []
-            members += hyphen if token[1].isupper() else named + hyphen
-        members = re.sub(r"^\^", r"\\^", members)
-        if not complements:
-            return f"[{'^' if is_negated else ''}{members}]"
-        choices = "|".join([*([f"[{members}]"] if members else []), *(f"[^{each}]" for each in complements)])
-        return rf"(?:(?!{choices})[\s\S])" if is_negated else f"(?:{choices})"
-
-
-# _policy_schemas.py: Generates the JSON Schema of a policy: what a model reads, together with what it writes, in the
-# hub's dialect.
-
-# These keywords carry facts through pydantic's schema generation, which resolves aliases, generics and nested types.
-# They are a field's merge rule, the schemas of other forms that the model writes, and a mark on a string that adds up.
-_RULE_KEYWORD = "x-moaiflow-merge"
-_WRITTEN_KEYWORD = "x-moaiflow-written"
-_QUANTITY_KEYWORD = "x-moaiflow-quantity"
-# These mark the second name of a field with a one-way alias, and list the names of each such field that is required.
-_OTHER_NAME_KEYWORD = "x-moaiflow-other-name"
-_EITHER_KEYWORD = "x-moaiflow-either"
-
-_NAMED_SCHEMAS = ("$defs", "definitions", "properties")
-_NESTED_SCHEMAS = (
-    "anyOf", "oneOf", "allOf", "not", "items", "prefixItems", "additionalProperties", "propertyNames", "contentSchema")
-# The other keywords that the hub knows. It rejects a schema with an unknown keyword, unless that starts with "x-".
-_PLAIN_KEYWORDS = frozenset([
-    "$comment", "$id", "$ref", "$schema", "const", "contentEncoding", "contentMediaType", "default", "deprecated",
-    "description", "discriminator", "enum", "example", "examples", "exclusiveMaximum", "exclusiveMinimum", "format",
-    "id", "maxItems", "maxLength", "maxProperties", "maximum", "minItems", "minLength", "minProperties", "minimum",
-    "multipleOf", "readOnly", "required", "title", "type", "uniqueItems", "writeOnly"])
-_UNCHECKED_KEYWORDS = frozenset([
-    "contains", "dependentRequired", "dependentSchemas", "if", "unevaluatedItems", "unevaluatedProperties"])
-# pydantic emits its own names for the constraints of a union, and for those that follow a validator.
-_CONSTRAINT_KEYWORDS = {
-    "ge": "minimum", "gt": "exclusiveMinimum", "le": "maximum", "lt": "exclusiveMaximum", "multiple_of": "multipleOf"}
-_BOUND_KEYWORDS = frozenset(_CONSTRAINT_KEYWORDS.values())
-# JSON Schema's bounds do not apply to strings, so the hub has this keyword for the bounds of a decimal.
-_DECIMAL_BOUNDS_KEYWORD = "x-decimal-bounds"
-_DECIMAL_PATTERN = r"^[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([Ee][+-]?[0-9]+)?$"
-_EXPONENT_PATTERN = r"^-?[0-9]+\.?[0-9]*[Ee][+-]?[0-9]+$"
-
-
-class _PolicySchemas:
-    """A mixin for pydantic's schema generator, whose validation schema refuses some values that the model writes."""
-
-    @property
-    def mode(self) -> str:
-        # Fields with defaults may be absent, even if the model's config asks for its serialization schema.
-        return "validation"
-
-    @mode.setter
-    def mode(self, _: str) -> None:
-        """Early versions of pydantic 2 assign the mode."""
-
-    @property
-    def _model_config(self) -> dict[str, Any]:
-        """Empty in early versions of pydantic 2."""
-        return getattr(getattr(self, "_config", None), "config_dict", {})
-
-    def generate_inner(self, schema: _CoreSchema) -> dict[str, JSON]:
-        generator = cast(Any, super())
-        try:
-            generated: dict[str, JSON] = generator.generate_inner(schema)
-        except sys.modules["pydantic_core"].PydanticOmit:
-            # SkipJsonSchema hides a field or a member of a union, which the model still writes.
-            if not schema.get("metadata"):
-                raise
-            generated = generator.generate_inner({**schema, "metadata": {}})
-        if (written := self._written_form(schema, generated)) is None:
-            return generated
-        # A definition is generated once, for all the places that refer to it.
-        target = self._definition_of(generated) if "ref" in schema else generated
-        target[_WRITTEN_KEYWORD] = [*target.get(_WRITTEN_KEYWORD, []), written]
-        return generated
-
-    def _definition_of(self, generated: dict[str, JSON]) -> dict[str, JSON]:
-        while "$ref" in generated:
-            generated = cast(Any, self).get_schema_from_definitions(generated["$ref"])
-        return generated
-
-    def _written_form(self, schema: _CoreSchema, generated: dict[str, JSON]) -> JSON:
-        """Returns None if the model writes only what the validation schema describes, and {} for an unknown form."""
-        kind = schema["type"]
-        if _has_own_serializer(schema):
-            returned = schema["serialization"].get("return_schema")
-            return self.generate_inner(returned) if returned else {}
-        metadata = schema.get("metadata") or {}
-        # The second name is that of pydantic 2.9.
-        if schema.get("json_schema_input_schema") or metadata.get("pydantic_js_input_core_schema"):
-            return self.generate_inner(schema["schema"]) if "schema" in schema else {}
-        if kind == "enum" and issubclass(schema["cls"], enum.Flag):
-            return {"type": "integer"}
-        hooks = metadata.get("pydantic_js_annotation_functions", ())
-        if any(isinstance(getattr(hook, "__self__", None), sys.modules["pydantic"].WithJsonSchema) for hook in hooks):
-            # A replaced schema can be stricter on purpose, but it does not change the type of the JSON.
-            actual = self.generate_inner({**schema, "metadata": {}})
-            if "type" in actual and "type" in generated and actual["type"] != generated["type"]:
-                return actual
-        config = self._model_config
-        is_number = config.get("ser_json_temporal", "iso8601") != "iso8601" or (
-            kind == "timedelta" and config.get("ser_json_timedelta") == "float")
-        return {"type": "number"} if is_number and kind in ("date", "datetime", "time", "timedelta") else None
-
-    def _named_required_fields_schema(self, fields: list[tuple[str, bool, _CoreSchema]]) -> dict[str, JSON]:
-        generated: dict[str, JSON] = cast(Any, super())._named_required_fields_schema(fields)
-        properties = generated["properties"]
-        declared = {name: field for name, _, field in fields}
-        for each in _field_names(declared, self._model_config):
-            name = each.read[0]
-            if not each.others or name not in properties:
-                continue
-            for other in each.others:
-                properties.setdefault(other, deepcopy(properties[name]) | {_OTHER_NAME_KEYWORD: True})
-            if name in generated.get("required", ()):
-                generated["required"].remove(name)
-                generated.setdefault(_EITHER_KEYWORD, []).append([name, *each.others])
-        return generated
-
-    def _get_alias_name(self, field: _CoreSchema, name: str) -> str:
-        # Some versions of pydantic use the alias even if the model does not read it.
-        reads_aliases = self._model_config.get("validate_by_alias", True)
-        return cast(Any, super())._get_alias_name(field, name) if reads_aliases else name
-
-    def handle_invalid_for_json_schema(self, schema: _CoreSchema, error_info: str) -> dict[str, JSON]:
-        return {}
-
-    def tagged_union_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
-        generated: dict[str, JSON] = cast(Any, super()).tagged_union_schema(schema)
-        # If a function selects the member, a value can fit the schemas of several members.
-        if callable(schema["discriminator"]) and "oneOf" in generated:
-            generated["anyOf"] = generated.pop("oneOf")
-        return generated
-
-    def decimal_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
-        generated: dict[str, JSON] = cast(Any, super()).decimal_schema(schema)
-        for choice in generated.get("anyOf", ()):
-            if choice.get("type") == "string":
-                choice[_QUANTITY_KEYWORD] = True
-                choice.update(_decimal_bounds(schema))
-                # Some versions of pydantic have a pattern that counts digits, but lacks the exponents that they write.
-                own = choice.pop("pattern", None)
-                if not schema.get("allow_inf_nan"):
-                    choice["pattern"] = f"{own}|{_EXPONENT_PATTERN}" if own else _DECIMAL_PATTERN
-        return generated
-
-    def timedelta_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
-        return {"type": "string", "format": "duration", _QUANTITY_KEYWORD: True}
-
-    def bytes_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
-        # The bounds count bytes, but the hub would count characters.
-        generated: dict[str, JSON] = cast(Any, super()).bytes_schema(schema)
-        return {name: part for name, part in generated.items() if name not in ("minLength", "maxLength")}
-
-
-class _SchemaStandardizer:
-    """Removes the private keywords, and corrects the parts of pydantic's output that the hub would read differently."""
-
-    def __init__(self, root: dict[str, JSON], core: _CoreSchema) -> None:
-        self._root = root
-        self._python_flags = {
-            getattr(pattern, "pattern", pattern): getattr(pattern, "flags", 0) for schema, config in _all_schemas(core)
-            if (pattern := schema.get("pattern"))
-            and (isinstance(pattern, re.Pattern) or (config | schema).get("regex_engine") == "python-re")}
-        self._has_written_forms = _has_keyword(root, _WRITTEN_KEYWORD)
-
-    def standardize(self, schema: JSON, place: str) -> JSON:
-        """`place` names the class or the field, for warnings."""
-        if not isinstance(schema, dict):
-            return [self.standardize(each, place) for each in schema] if isinstance(schema, list) else schema
-        standard: dict[str, JSON] = {}
-        for name, part in schema.items():
-            standard |= self._keyword(name, part, schema, place)
-        if _has_decimal_choice(schema):
-            standard |= _decimal_bounds(schema)
-        for names in schema.get(_EITHER_KEYWORD, ()):
-            standard.setdefault("allOf", []).append({"anyOf": [{"required": [name]} for name in names]})
-        if _WRITTEN_KEYWORD not in schema:
-            return standard
-        # References start at the root, and tools show the notes of a field.
-        outer = {name: standard.pop(name) for name in ("$defs", "title", "description", "default") if name in standard}
-        written = [each for each in self.standardize(schema[_WRITTEN_KEYWORD], place) if each != standard]
-        return outer | ({"anyOf": [standard, *written]} if written else standard)
-
-    def _keyword(self, name: str, part: JSON, schema: dict[str, JSON], place: str) -> dict[str, JSON]:
-        if name in (_RULE_KEYWORD, _WRITTEN_KEYWORD, _QUANTITY_KEYWORD, _OTHER_NAME_KEYWORD, _EITHER_KEYWORD):
-            return {}
-        if name in ("default", "examples", *_BOUND_KEYWORDS, *_CONSTRAINT_KEYWORDS) and not _is_finite(part):
-            return {}
-        # The model checks the decoded text.
-        if name in ("minLength", "maxLength", "pattern") and schema.get("format") in ("base64", "base64url"):
-            return {f"x-{name}": part}
-        if name in _NAMED_SCHEMAS:
-            owner = f"{place}." if name == "properties" else ""
-            return {name: {label: self.standardize(each, owner + label) for label, each in part.items()}}
-        if name == "propertyNames":
-            return self._names(part, place)
-        if name in _NESTED_SCHEMAS:
-            # The written form of one member can fit another member too.
-            is_loose = name == "oneOf" and self._has_written_forms and "anyOf" not in schema
-            return {"anyOf" if is_loose else name: self.standardize(part, place)}
-        if name == "pattern":
-            pattern = self._pattern(part, place)
-            return {"x-pattern": getattr(part, "pattern", part)} if pattern is None else {name: pattern}
-        if name == "patternProperties":
-            return {name: {self._pattern(each, place) or "": self.standardize(x, place) for each, x in part.items()}}
-        # JSON Schema has no bounds for dates, so only the model checks them.
-        keyword = _CONSTRAINT_KEYWORDS.get(name, name)
-        if keyword in _BOUND_KEYWORDS:
-            is_expressible = isinstance(part, (int, float)) and (keyword == name or keyword not in schema)
-            return {keyword if is_expressible else f"x-{name}": part}
-        if name in _UNCHECKED_KEYWORDS:
-            _log.warning("the policy does not check the keyword %s of %s, because the hub lacks it", name, place)
-        return {name if name in _PLAIN_KEYWORDS or name.startswith("x-") else f"x-{name}": part}
-
-    def _names(self, schema: JSON, place: str) -> dict[str, JSON]:
-        """The names in an object are strings, whatever the type of a dict's keys."""
-        target = schema
-        if "$ref" in schema:
-            target = self._root.get("$defs", {}).get(schema["$ref"].removeprefix("#/$defs/"), {})
-        if _has_keyword([schema, target], _WRITTEN_KEYWORD):
-            return {}
-        if target.get("type", "string" if target is schema else None) == "string":
-            return {"propertyNames": self.standardize(schema, place)}
-        if target.get("type") == "integer" and "enum" in target:
-            return {"propertyNames": {"enum": list(map(str, target["enum"]))}}
-        return {}
-
-    def _pattern(self, pattern: str | re.Pattern[str], place: str) -> str | None:
-        source = pattern if isinstance(pattern, str) else pattern.pattern
-        flags = self._python_flags.get(source) if isinstance(pattern, str) else pattern.flags
-        try:
-            return _PatternTranslator(source, flags).translate()
-        except _UntranslatablePattern as error:
-            _log.warning(
-                "the policy does not check the pattern of %s, because the hub cannot match %s as the model does; "
-                "only the model checks it", place, error)
-            return None
-
-
-def _has_decimal_choice(schema: dict[str, JSON]) -> bool:
-    """Whether it is a union whose only strings are decimals."""
-    strings = [each for each in schema.get("anyOf", ()) if isinstance(each, dict) and each.get("type") == "string"]
-    return bool(strings) and all(_QUANTITY_KEYWORD in each and "format" not in each for each in strings)
-
-
-def _decimal_bounds(constraints: dict[str, Any]) -> dict[str, JSON]:
-    """Returns the keyword for those of the constraints that are finite bounds, under either of their names."""
-    bounds: dict[str, str] = {}
-    for name, bound in constraints.items():
-        keyword = _CONSTRAINT_KEYWORDS.get(name, name)
-        if keyword in _BOUND_KEYWORDS - {"multipleOf"} and isinstance(bound, (int, float, str, decimal.Decimal)):
-            with contextlib.suppress(ValueError):
-                bounds[keyword] = format(_parse_decimal(str(bound)), "f")
-    return {_DECIMAL_BOUNDS_KEYWORD: bounds} if bounds else {}
-
-
-def _has_keyword(value: JSON, keyword: str) -> bool:
-    if isinstance(value, dict):
-        return keyword in value or _has_keyword(list(value.values()), keyword)
-    return isinstance(value, list) and any(_has_keyword(each, keyword) for each in value)
-
-
-def _is_finite(value: JSON) -> bool:
-    if isinstance(value, (dict, list)):
-        return all(map(_is_finite, value.values() if isinstance(value, dict) else value))
-    return not isinstance(value, float) or math.isfinite(value)
-
-
-# _merge_rules.py: The annotation that gives a field of a model a merge rule.
-
-_RuleName = Literal["last", "sum", "set", "whole", "lines", "text"]
-_Format = Literal["text", "markdown", "yaml", "toml", "json", "code"]
-
-
-@dataclass(frozen=True)
-class MergeRule:
-    """Says how concurrent edits of a field merge, as in `tokens: Annotated[int, MergeRule("sum")]`. See `policy_for`.
-
-    With "last", the later write wins. With "sum", the changes of an int, float, Decimal or timedelta add up. With
-    "set", a list is unordered and unique. With "whole", the parts of a value do not merge. `MergeRule(key="name")`
-    matches a list's items by a field. With "text", a string merges by characters when copies edit it, so that several
-    authors can type into it.
-
-    With "lines", a merge that would have to guess is a conflict, in this field and in all its parts.
-    `MergeRule(format="yaml")` names the format of a text, and `MergeRule("lines", format="yaml")` does both.
-    """
-
-    name: _RuleName | None = None
-    _: KW_ONLY
-    # The field's name in the stored value, which is its alias if it has one.
-    key: str | None = None
-    format: _Format | None = None
-
-    def __post_init__(self) -> None:
-        if self.format is not None:
-            if self.format not in get_args(_Format):
-                raise ValueError(f"a format is one of {', '.join(get_args(_Format))}, not {self.format!r}")
-            is_valid = self.name in (None, "lines") and self.key is None
-        elif self.key is not None:
-            is_valid = self.name is None and isinstance(self.key, str)
-        else:
-            is_valid = self.name in get_args(_RuleName)
-        if not is_valid:
-            raise ValueError(
-                'a merge rule is "last", "sum", "set", "whole", "lines", "text", key="FIELD" or format="NAME", '
-                f"not {self!r}")
-
-    def _to_json(self) -> JSON:
-        if self.format is None:
-            return self.name or {"key": self.key}
-        return {"format": self.format, "lines": True} if self.name else {"format": self.format}
-
-    def __get_pydantic_core_schema__(self, source: Any, handler: Any) -> dict[str, Any]:
-        # pydantic adds the rule to this schema's metadata, which a recursive model shares with all its other uses.
-        schema = handler(source)
-        metadata = schema.get("metadata", {})
-        return {**schema, "metadata": {name: list(x) if isinstance(x, list) else x for name, x in metadata.items()}}
-
-    def __get_pydantic_json_schema__(self, schema: Any, handler: Any) -> dict[str, JSON]:
-        generated: dict[str, JSON] = handler(schema)
-        # The model's other schemas, such as the one in a tool's definition, stay as they are.
-        if not isinstance(handler.generate_json_schema, _PolicySchemas):
-            return generated
-        rule = self._to_json()
-        earlier = generated.get(_RULE_KEYWORD, rule)
-        # A later rule replaces an earlier one, but "lines" looks as if it added to it.
-        if earlier != rule and "lines" in (earlier, rule):
-            raise TypeError(
-                f"a field cannot have both the merge rules {earlier!r} and {rule!r}; give the rule lines to an "
-                'enclosing field, or use MergeRule("lines", format="NAME")')
-        return generated | {_RULE_KEYWORD: rule}
-
-
-# _model_fields.py: Describes the fields of pydantic models and dataclasses in the same way.
-
-@dataclass(frozen=True)
-class _ModelField:
-    attribute: str
-    # The field's name in a dump, and the names under which the model reads it, in order of preference.
-    dumped_name: str
-    stored_names: tuple[str, ...]
-    default: Any
-    default_factory: Any
-    # The field that identifies the items, if this field is a list.
-    item_key: str
-    # Whether it can be read from a nested place, to which a copy cannot write.
-    has_alias_path: bool = False
-    # Its names in a write of the whole model, unless another field reads them. A copy also finds it under these.
-    written_names: tuple[str, ...] = ()
-    # Whether its type names a Decimal, a timedelta or the like, outside nested classes.
-    declares_quantity: bool = False
-    annotation: Any = field(default=None, compare=False)
-    is_required: bool = False
-
-    def has_default(self, instance: object) -> bool:
-        """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
-        value = getattr(instance, self.attribute, None)
-        kind: object = type(value)
-        if self.default_factory is not kind:
-            return kind is type(self.default) and bool(value == self.default)
-        fields = _model_fields(kind)
-        if fields is None:
-            return isinstance(value, (list, dict, set, frozenset, tuple)) and not value
-        return all(each.has_default(value) for each in fields)
-
-
-@functools.lru_cache(maxsize=1000)
-def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
-    """Returns None for any other class."""
-    if hasattr(model, "__pydantic_validator__"):
-        fields = getattr(model, "__pydantic_fields__", None) or getattr(model, "model_fields", {})
-        found = [_pydantic_field(model, name, info) for name, info in fields.items()]
-        readable = {name for each in found for name in each.stored_names}
-        return tuple(
-            dataclasses.replace(each, written_names=tuple(
-                name for name in each.written_names if name in each.stored_names or name not in readable))
-            for each in found)
-    if not dataclasses.is_dataclass(model):
-        return None
-    try:
-        hints = typing.get_type_hints(model, include_extras=True)
-    except NameError:
-        hints = {}
-    return tuple(
-        _ModelField(
-            each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]),
-            declares_quantity=_names_quantity(hints.get(each.name)), annotation=hints.get(each.name),
-            is_required=each.init and each.default is each.default_factory is dataclasses.MISSING)
-        for each in dataclasses.fields(model))
-
-
-def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
-    config = getattr(model, "model_config", None) or getattr(model, "__pydantic_config__", {})
-    alias = (info.validation_alias or info.alias) if config.get("validate_by_alias", True) else None
-    paths = [getattr(choice, "path", [choice]) for choice in getattr(alias, "choices", [alias or name])]
-    by_name = [name] if config.get("populate_by_name") or config.get("validate_by_name") else []
-    dumped_name = info.serialization_alias or info.alias or name
-    stored_names = (*(path[0] for path in paths if len(path) == 1), *by_name) or (dumped_name,)
-    return _ModelField(
-        name, dumped_name, stored_names, info.default, info.default_factory,
-        _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths),
-        (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,), _names_quantity(info.annotation),
-        info.annotation, info.is_required())
-
-
-def _names_quantity(annotation: object) -> bool:
-    return annotation in _NUMERIC_STRING_TYPES or any(map(_names_quantity, get_args(annotation)))
-
-
-def _item_key(annotations: Iterable[object]) -> str:
-    pending = list(annotations)
-    for each in pending:
-        if isinstance(each, MergeRule) and each.key:
-            return each.key
-        pending += get_args(each)
-    return "id"
 
 
 # _frozen.py: Read-only lists and dicts. They compare, print and encode like plain ones, and their copies are plain.
@@ -3304,6 +2295,1143 @@ def _replace_items(items: JSON, step: _Step) -> None:
     _splice_list(items, start, end, step["new"])
 
 
+# _paths.py: Follows a path such as "/todos/id=3/title" through a value, as the hub does.
+
+_Path = tuple[str, ...]
+
+_PATH_SYNTAX = re.compile(r"(/([^/~]|~[01])*)*")
+_LIST_INDEX = re.compile("0|[1-9][0-9]*")
+
+
+def _parse_path(text: str) -> _Path:
+    if text == "":
+        return ()
+    if not isinstance(text, str) or not _PATH_SYNTAX.fullmatch(text):
+        raise ValueError(f'{text!r} is not a path such as "/todos/id=3/title"; build one with Edit.path')
+    return tuple(_path_segments(text))
+
+
+def _format_path(path: _Path) -> str:
+    return "".join(f"/{_escape_segment(segment)}" for segment in path)
+
+
+def _is_within(path: _Path, outer: _Path) -> bool:
+    """Whether `path` is at or below `outer`."""
+    return path[:len(outer)] == outer
+
+
+def _selects_by_id(segment: str) -> bool:
+    return segment.startswith("id=")
+
+
+def _has_selected_id(item: JSON, segment: str) -> bool:
+    return isinstance(item, dict) and type(item.get("id")) in (str, int) and f"id={item['id']}" == segment
+
+
+def _list_position(items: list[JSON], segment: str) -> int | None:
+    """The position that a segment selects, which may be the end. None if no item, or more than one, has the ID."""
+    if _selects_by_id(segment):
+        found = [index for index, item in enumerate(items) if _has_selected_id(item, segment)]
+        return found[0] if len(found) == 1 else None
+    if _LIST_INDEX.fullmatch(segment) and int(segment) <= len(items):
+        return int(segment)
+    return len(items) if segment == "-" else None
+
+
+def _part_at(value: JSON, path: _Path) -> JSON:
+    """Returns _ABSENT if the path leads nowhere."""
+    for segment in path:
+        if isinstance(value, dict):
+            value = value.get(segment, _ABSENT)
+        elif isinstance(value, list) and (index := _list_position(value, segment)) is not None and index < len(value):
+            value = value[index]
+        else:
+            return _ABSENT
+    return value
+
+
+# _core_schemas.py: Reads pydantic's core schemas, which say how a type is validated and serialized. It does not import
+# pydantic.
+
+_CoreSchema = dict[str, Any]
+
+_SCHEMA_COLLECTIONS = ("choices", "definitions", "fields", "steps")
+
+
+def _is_pydantic_type(model: object) -> bool:
+    """Whether it is a model or a dataclass of pydantic 2."""
+    return hasattr(model, "__pydantic_validator__")
+
+
+@functools.lru_cache(maxsize=1000)
+def _adapter_for(model: Any) -> Any:
+    return sys.modules["pydantic"].TypeAdapter(model)
+
+
+def _core_schema(model: Any) -> _CoreSchema:
+    # Reading the placeholder of a model with `defer_build` builds the schema.
+    return dict(_adapter_for(model).core_schema)
+
+
+def _inner_schemas(schema: _CoreSchema) -> Iterator[_CoreSchema]:
+    for name, part in schema.items():
+        if name in _SCHEMA_COLLECTIONS or name.endswith("schema"):
+            is_named = name in _SCHEMA_COLLECTIONS and isinstance(part, dict)
+            for each in part.values() if is_named else part if isinstance(part, list) else [part]:
+                # The member of a union can have a label.
+                inner = each[0] if isinstance(each, tuple) else each
+                if isinstance(inner, dict):
+                    yield inner
+
+
+def _all_schemas(schema: _CoreSchema, config: _CoreSchema | None = None) -> Iterator[tuple[_CoreSchema, _CoreSchema]]:
+    """Yields the schema and all that it contains, each with the config that applies to it."""
+    config = schema.get("config", config) or {}
+    yield schema, config
+    for inner in _inner_schemas(schema):
+        yield from _all_schemas(inner, config)
+
+
+def _has_own_serializer(schema: _CoreSchema) -> bool:
+    """Whether the program chooses the JSON. pydantic's serializers for paths, URLs and the like write what it reads."""
+    serializer = schema.get("serialization", {})
+    return serializer.get("type") == "format" or _is_programs_function(serializer.get("function"))
+
+
+def _has_own_validator(schema: _CoreSchema) -> bool:
+    function = schema.get("function")
+    validator = function.get("function") if isinstance(function, dict) else None
+    # pydantic builds some containers by calling their class.
+    return _is_programs_function(validator) and getattr(validator, "__module__", None) != "collections"
+
+
+def _runs_hooks(root: _CoreSchema) -> bool:
+    """Whether reading an instance's JSON can call the program's own code, which may have side effects."""
+    return any(_has_hook(schema) for schema, _ in _all_schemas(root))
+
+
+def _has_hook(schema: _CoreSchema) -> bool:
+    if _has_own_validator(schema) or schema.get("post_init") or schema.get("custom_init"):
+        return True
+    if schema.get("type") in ("model", "dataclass"):
+        return hasattr(schema["cls"], "__del__") or schema["cls"].__new__ is not object.__new__ or (
+            _has_own_serializer(schema) and _has_default_factory(schema))
+    # A default factory runs only for a field that the JSON lacks.
+    is_omitted = schema.get("serialization_exclude") or "serialization_exclude_if" in schema
+    return bool(is_omitted or schema.get("init") is False) and _has_default_factory(schema)
+
+
+def _has_default_factory(root: _CoreSchema) -> bool:
+    return any(schema.get("default_factory") not in (None, dict, list, set) for schema, _ in _all_schemas(root))
+
+
+def _is_programs_function(function: object) -> bool:
+    while isinstance(function, functools.partial):
+        function = function.func
+    module = getattr(function, "__module__", None) or ""
+    return function is not None and module.partition(".")[0] != "pydantic"
+
+
+@functools.lru_cache(maxsize=1000)
+def _can_hold_numeric_strings(model: Any) -> bool:
+    """Whether a pydantic type declares a quantity that it can store as a string."""
+    return any(
+        schema["type"] in ("decimal", "timedelta")
+        or (_has_own_serializer(schema) and _unwrapped_schema(schema)["type"] in ("int", "float"))
+        for schema, _ in _all_schemas(_core_schema(model)) if "type" in schema)
+
+
+def _unwrapped_schema(schema: _CoreSchema) -> _CoreSchema:
+    """The schema without its default, its validators and its None."""
+    while schema["type"] in ("default", "nullable", "function-before", "function-after", "function-wrap"):
+        schema = schema["schema"]
+    return schema
+
+
+# _field_names.py: Lets a model read a field with a one-way alias under the name that a write of the whole model gives
+# it. Such a field has two names in stored values, because a copy adds it under the name that the model reads. If both
+# are stored, the name that the model reads wins.
+
+_FIELD_LISTS = ("model-fields", "dataclass-args", "typed-dict")
+_WRAPPED_SCHEMAS = ("schema", "json_schema", "lax_schema", "arguments_schema")
+
+
+@dataclass(frozen=True)
+class _FieldNames:
+    attribute: str
+    schema: _CoreSchema
+    # In order of preference. An AliasPath has only its first name here.
+    read: tuple[str, ...]
+    # The names in a write of the whole model, and those of them that another field reads.
+    written: tuple[str, ...]
+    taken: tuple[str, ...]
+
+    @property
+    def others(self) -> tuple[str, ...]:
+        """The names that also mean this field, beside the one that a copy adds."""
+        return tuple(name for name in self.written if name != self.read[0] and name not in self.taken)
+
+
+def _field_names(fields: Mapping[str, _CoreSchema], config: Mapping[str, Any]) -> list[_FieldNames]:
+    paths = {name: _read_paths(name, field, config) for name, field in fields.items()}
+    readable = {path[0] for each in paths.values() for path in each}
+    found = []
+    for name, declared in fields.items():
+        read = tuple(path[0] for path in paths[name])
+        written = [declared.get("serialization_alias", name)]
+        # Outside a model, a dataclass is written without its aliases.
+        if declared.get("type") == "dataclass-field" and name not in written:
+            written.append(name)
+        if declared.get("serialization_exclude") or any(len(path) > 1 for path in paths[name]):
+            written = []
+        taken = tuple(each for each in written if each in readable and each not in read)
+        found.append(_FieldNames(name, declared.get("schema", {}), read, tuple(written), taken))
+    return found
+
+
+def _read_paths(name: str, field: _CoreSchema, config: Mapping[str, Any]) -> list[list[Any]]:
+    alias = field.get("validation_alias", name) if config.get("validate_by_alias") is not False else name
+    paths = [[alias]] if isinstance(alias, str) else alias if isinstance(alias[0], list) else [alias]
+    return [*paths, [name]] if config.get("validate_by_name") or config.get("populate_by_name") else paths
+
+
+def _named_fields(schema: _CoreSchema) -> dict[str, _CoreSchema]:
+    fields = schema.get("fields", {})
+    return fields if isinstance(fields, dict) else {field["name"]: field for field in fields}
+
+
+@dataclass(frozen=True)
+class _Readable:
+    value: JSON
+    # How well the stored value fits the schema, which selects the member of a union.
+    fit: float = 0
+    # The fields whose names have different values: each field, the name that is read and the name that is ignored.
+    hidden: tuple[tuple[str, str, str], ...] = ()
+
+
+_Results = dict[tuple[int, int], _Readable]
+
+
+class _NameReader:
+    def __init__(self, root: _CoreSchema) -> None:
+        self._root = root
+        self._definitions = {each["ref"]: each for each, _ in _all_schemas(root) if "ref" in each}
+        self._classes = {
+            id(each): (_field_names(_named_fields(each), config), config) for each, config in _all_schemas(root)
+            if each.get("type") in _FIELD_LISTS}
+        self.has_other_names = any(field.others for fields, _ in self._classes.values() for field in fields)
+
+    def readable(self, stored: JSON) -> _Readable:
+        """Gives each field the name that its model reads, at any depth. Does not change `stored`."""
+        return self._convert(stored, self._root, {}) if self.has_other_names else _Readable(stored)
+
+    def _convert(self, value: JSON, schema: _CoreSchema, results: _Results) -> _Readable:
+        if not isinstance(value, (dict, list)):
+            return _Readable(value)
+        # Without this cache, a recursive union would take exponential time.
+        key = (id(value), id(schema))
+        if key not in results:
+            results[key] = self._convert_container(value, schema, results)
+        return results[key]
+
+    def _convert_container(self, value: JSON, schema: _CoreSchema, results: _Results) -> _Readable:
+        kind = schema.get("type")
+        if kind == "definition-ref":
+            return self._convert(value, self._definitions[schema["schema_ref"]], results)
+        if kind in ("union", "tagged-union"):
+            members = (self._convert(value, member, results) for member in _inner_schemas(schema))
+            return max(members, key=lambda member: member.fit)
+        if kind == "chain":
+            return self._convert(value, schema["steps"][0], results)
+        for name in _WRAPPED_SCHEMAS:
+            if isinstance(schema.get(name), dict):
+                return self._convert(value, schema[name], results)
+        if isinstance(value, dict) and kind in _FIELD_LISTS:
+            return self._convert_fields(value, schema, results)
+        if isinstance(value, dict) and (kind in ("any", "dict") or "values_schema" in schema):
+            inner = schema.get("values_schema")
+            parts = [self._convert(item, inner, results) if inner else _Readable(item) for item in value.values()]
+            return _joined({name: part.value for name, part in zip(value, parts, strict=True)}, parts, len(value))
+        if isinstance(value, list) and kind not in _FIELD_LISTS and (schemas := _item_schemas(schema)):
+            parts = [
+                self._convert(item, schemas[min(index, len(schemas) - 1)], results) for index, item in enumerate(value)]
+            return _joined([part.value for part in parts], parts, 0)
+        return _Readable(value, 0 if kind in ("any", "list", "function-plain") else -math.inf)
+
+    def _convert_fields(self, stored: dict[str, JSON], schema: _CoreSchema, results: _Results) -> _Readable:
+        fields, config = self._classes[id(schema)]
+        ignores_extras = (schema.get("extra_behavior") or config.get("extra_fields_behavior") or "ignore") == "ignore"
+        value = dict(stored)
+        parts = []
+        for each in fields:
+            names = [name for name in (*each.read, *each.others) if name in stored]
+            if not names:
+                is_required = each.schema.get("type") != "default" and schema["type"] != "typed-dict"
+                parts.append(_Readable(None, -math.inf if is_required else 0))
+                continue
+            name, item = names[0], stored[names[0]]
+            part = self._convert(item, each.schema, results)
+            is_read = name in each.read
+            # Where it does no harm, the written name stays, because a program's own validator may look for it.
+            for other in () if ignores_extras else set(each.others) - {name if is_read else None}:
+                value.pop(other, None)
+            value[name if is_read else each.read[0]] = part.value
+            place = f"{config.get('title', 'TypedDict')}.{each.attribute}"
+            hidden = tuple(
+                (place, name, other) for other in each.written
+                if other in names and other not in each.taken and stored[other] != item)
+            # A member that reads the name itself is preferred.
+            fit = (1 if is_read else 0.99) if _fits_literal(item, each.schema) else -math.inf
+            parts += [part, _Readable(None, fit, hidden)]
+        if extras := schema.get("extras_schema"):
+            for name in value.keys() - {name for each in fields for name in each.read}:
+                parts.append(self._convert(stored[name], extras, results))
+                value[name] = parts[-1].value
+        return _joined(value, parts, 0)
+
+
+@functools.lru_cache(maxsize=1000)
+def _name_reader(model: Any) -> _NameReader:
+    return _NameReader(_core_schema(model))
+
+
+def _joined(value: JSON, parts: Iterable[_Readable], fit: float) -> _Readable:
+    hidden: dict[tuple[str, str, str], None] = {}
+    for part in parts:
+        fit += part.fit
+        hidden |= dict.fromkeys(part.hidden)
+    return _Readable(value, fit, tuple(hidden))
+
+
+def _item_schemas(schema: _CoreSchema) -> list[_CoreSchema]:
+    """The last schema also applies to all further items. A named tuple has arguments or fields."""
+    items = schema.get("items_schema") or schema.get("arguments_schema") or schema.get("fields") or []
+    return items if isinstance(items, list) else [items]
+
+
+def _fits_literal(value: JSON, schema: _CoreSchema) -> bool:
+    expected = _unwrapped_schema(schema).get("expected")
+    return expected is None or value is None or value in [getattr(each, "value", each) for each in expected]
+
+
+# _printable.py: Escapes the characters with which another agent's text could control a terminal or forge a line of a
+# log.
+
+# Control characters, line separators, bidirectional controls, and surrogates, which a stream can write as raw bytes.
+_UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+_SHORT_ESCAPES = {"\n": r"\n", "\r": r"\r", "\t": r"\t"}
+
+
+def _printable(text: str) -> str:
+    """Returns one line, with escapes as in JSON."""
+    return _UNPRINTABLE.sub(lambda match: _SHORT_ESCAPES.get(match[0], f"\\u{ord(match[0]):04x}"), text)
+
+
+class _PrintableLines(str):
+    """A log message whose line breaks are the client's own, so the logger's filter keeps them."""
+
+    __slots__ = ()
+
+
+def _printable_lines(*lines: str) -> _PrintableLines:
+    return _PrintableLines("\n".join(map(_printable, lines)))
+
+
+def _printable_cause(error: Exception) -> Exception | None:
+    """The error to raise from. A traceback prints a cause unchanged, so one with such characters is left out."""
+    return None if _UNPRINTABLE.search(str(error).replace("\n", "")) else error
+
+
+class _PrintableError(Exception):
+    """An error whose message is safe to print. Its attributes keep the original text."""
+
+    def __str__(self) -> str:
+        return _printable(self._message())
+
+    def _message(self) -> str:
+        return super().__str__()
+
+
+def _escape_record(record: logging.LogRecord) -> bool:
+    """A logger's filter that makes each message and traceback safe to print."""
+    # If the message cannot be formatted, the handler reports that.
+    with contextlib.suppress(Exception):
+        message = record.getMessage()
+        if _UNPRINTABLE.search(message) and not isinstance(record.msg, _PrintableLines):
+            record.msg, record.args = _printable(message), ()
+    if record.exc_info:
+        lines = logging.Formatter().formatException(record.exc_info).split("\n")
+        if any(map(_UNPRINTABLE.search, lines)):
+            # Some handlers ignore `exc_text` and format the exception again.
+            record.exc_text, record.exc_info = "\n".join(map(_printable, lines)), None
+    return True
+
+
+# _errors.py: The exceptions that the clients raise, and the logger for errors that they handle.
+
+_log = logging.getLogger("moaiflow")
+_log.addFilter(_escape_record)
+
+# The hub's limit for the reason of a task's failure.
+_MAX_REASON_BYTES = 1024
+# The hub's limit for the delay before a retry.
+_MAX_RETRY_DELAY_MS = 366 * 86_400_000
+# The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts.
+_CONCLUSIVE_STATUSES = (409, 412, 422)
+
+
+class HubError(_PrintableError):
+    """The hub rejected a request. The attributes come from its problem details (RFC 9457)."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        self.status = status
+        # A stable error code for programs to check.
+        self.code: str = problem.get("code", "unknown")
+        self.detail: str = problem.get("detail", "")
+        # A JSON Pointer to the invalid field.
+        self.field: str | None = problem.get("field")
+        # After a failed check or bound, up to 20 of the failed parts as they are now. Each has a `state_key`, a `path`,
+        # its `value` unless it is absent, and a `base` to write from. A large part has `value_bytes` instead of both.
+        self.failed: list[FailedPart] = problem.get("failed", [])
+        self.problem = problem
+        # The request's method and URL.
+        self.request = request
+        # Whether an earlier attempt of this request may have been applied.
+        self._was_retried = False
+        # Whether the write may have been applied despite this error. It must then not be repeated under a new id.
+        self._may_have_applied = _reports_applied_write(problem)
+        # Whether the hub refused a token from a function, which may later return a valid one.
+        self._awaits_token = False
+        location = f"{self.field}: " if self.field and self.field not in self.detail else ""
+        super().__init__(f"{status} {self.code}: {location}{self.detail}" + (f" ({request})" if request else ""))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # By default, unpickling passes only the message to __init__. That fails, and breaks a process pool.
+        return type(self), (self.status, self.problem, self.request)
+
+    def _note_lost_response(self) -> None:
+        """Records that an earlier attempt of the write has an unknown outcome."""
+        if self.status not in _CONCLUSIVE_STATUSES and not self._may_have_applied:
+            self._may_have_applied = True
+            self.args = (f"{self.args[0]}; an earlier attempt may have been applied, so check before you repeat it",)
+
+
+class LeaseLost(HubError):
+    """The lease expired, its agent failed, or its task ended. The hub rejects all further requests with its token."""
+
+
+class MergeConflict(HubError):
+    """A document write conflicts with the stored value, so nothing was written. Pass this error to `State.settle`."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        super().__init__(status, problem, request)
+        # The id under which the hub keeps the write, or None if it was not kept.
+        self.id: int | None = problem.get("conflict_id")
+        # The first 20 conflicts, with their values shortened, and the number of all of them.
+        self.conflicts: list[Conflict] = problem.get("conflicts", [])
+        self.conflict_count: int = problem.get("conflict_count", len(self.conflicts))
+
+
+class SchemaViolation(HubError):
+    """The value after a write would break the schema of its key's policy, so nothing was written."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        super().__init__(status, problem, request)
+        self.key: str = problem.get("state_key", "")
+        # Each has the `path` in the value, the schema's `rule` and a `message`.
+        self.violations: list[Violation] = problem.get("violations", [])
+
+
+class OutOfBounds(HubError):
+    """An increment's result would be below its `min` or above its `max`, so nothing was written.
+
+    A transaction raises it at once for a part that it has read. `failed` then has no `base`.
+    """
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        super().__init__(status, problem, request)
+        self.key: str = problem.get("state_key", "")
+        self.path: str = problem.get("path", "")
+        # The number before the increment, as it is stored. A `Decimal` or a `timedelta` is a string.
+        self.value: JSON = problem.get("value")
+
+
+class InvalidDocument(_PrintableError, ValueError):
+    """The value of a typed copy or transaction, or an edit of it, does not fit its type. A copy keeps working."""
+
+    def __init__(self, message: str, key: str, value: JSON) -> None:
+        super().__init__(message, key, value)
+        self.key = key
+        # The copy's value as plain JSON, without the invalid edit.
+        self.value = value
+
+    def _message(self) -> str:
+        return str(self.args[0])
+
+
+class TaskExpired(HubError):
+    """The task finished, and the hub has since removed it with its result."""
+
+
+class TaskNotCompleted(_PrintableError):
+    """The task has no result, because it is dead, cancelled or unfinished. `task` has its state and its failures."""
+
+    def __init__(self, task: Task) -> None:
+        super().__init__(task)
+        self.task = task
+
+    def _message(self) -> str:
+        state = self.task["state"]
+        failures = self.task["failures"]
+        cause = f" (last failure: {failures[-1]['reason']})" if failures else ""
+        advice = "requeue it to run it again" if state in ("dead", "cancelled") else "pass wait_ms to wait longer"
+        return f"task {self.task['id']} has no result because it is {state}{cause}; {advice}"
+
+
+class EditRejected(_PrintableError):
+    """The hub rejected an edit of a synchronized copy, so the copy no longer shows it."""
+
+    def __init__(self, code: str, detail: str, operations: list[Operation]) -> None:
+        super().__init__(code, detail, operations)
+        self.code = code
+        self.detail = detail
+        # The edit of a counter, set, map or register has operations, and that of a document has a patch.
+        self.operations = operations
+        self._patch: list[dict[str, JSON]] | Callable[[], list[dict[str, JSON]]] = []
+        # The id under which the hub keeps a conflicting edit for `State.settle`, and its first 20 conflicts.
+        self.conflict_id: int | None = None
+        self.conflicts: list[Conflict] = []
+        # The parts of the merged value that would have broken the key's schema.
+        self.violations: list[Violation] = []
+        # The number of later edits that were also rejected since the previous flush, and the first 100 of them.
+        self.other_count: int = 0
+        self.others: list[EditRejected] = []
+        # Whether `EditOutcome.wait` has raised it.
+        self._was_awaited = False
+
+    @property
+    def patch(self) -> list[dict[str, JSON]]:
+        if callable(patch := self._patch):
+            self._patch = patch = patch()
+        return patch
+
+    @patch.setter
+    def patch(self, patch: list[dict[str, JSON]]) -> None:
+        self._patch = patch
+
+    def _message(self) -> str:
+        return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")
+
+
+class _EditTooLarge(EditRejected, ValueError):
+    """The copy has refused an edit that the hub would reject for its size. Programs catch either base class."""
+
+    def __init__(self, detail: str) -> None:
+        super().__init__("value_too_large", detail, [])
+        self.args = (detail,)
+
+    def _message(self) -> str:
+        return self.detail
+
+
+class StoreError(_PrintableError):
+    """The store of a synchronized copy cannot be opened, saved or removed."""
+
+    def __init__(self, code: str, detail: str) -> None:
+        super().__init__(code, detail)
+        # One of store_locked, store_mismatch, store_too_new, store_damaged, store_failed and store_unsent.
+        self.code = code
+        self.detail = detail
+
+    def _message(self) -> str:
+        return self.detail
+
+
+class NotTheHub(HubError):
+    """Something else responded at the hub's address, such as a redirect, a login page or another server.
+
+    If the request was a write, check whether it was applied. A hub behind that server may have received it.
+    """
+
+
+class Unreachable(_PrintableError):
+    """The retries ran out. A write may or may not have been applied, and is safe to repeat with the same `id`."""
+
+
+class TaskFailure(Exception):
+    """Raise this from a handler or a `working` block to control whether and when the task is retried.
+
+    With `retry=False`, the task becomes dead at once. `after_ms` replaces the worker's backoff for this attempt.
+    """
+
+    def __init__(self, reason: str, *, retry: bool = True, after_ms: float | None = None) -> None:
+        super().__init__(reason)
+        self.retry = bool(retry)
+        self.after_ms: int | None = None
+        if after_ms is not None and not math.isnan(after_ms):
+            # A computed delay can be fractional or out of range, which the hub would reject.
+            self.after_ms = math.ceil(max(0, min(after_ms, _MAX_RETRY_DELAY_MS)))
+
+
+class WaitEnded(BaseException):
+    """`end_waits` interrupted the call. This is not an `Exception`, so it also ends loops that ignore all errors."""
+
+    # Whether an attempt of the interrupted request may have been applied.
+    _may_be_applied = True
+
+
+def _reports_applied_write(problem: dict[str, JSON]) -> bool:
+    """Whether the hub has handled the request before, and no longer has its response."""
+    if problem.get("code") == "trimmed":
+        # Hubs up to 0.5.0 have one code for this and for a stale base.
+        return "horizon" in problem and "state_key" not in problem
+    return problem.get("code") == "already_applied"
+
+
+def _is_transient(error: HubError | Unreachable) -> bool:
+    """Whether the same request may succeed later. Only the hub itself can reject a request for good."""
+    if isinstance(error, (NotTheHub, Unreachable)):
+        return True
+    return error.status in (408, 429) or error.status >= 500 or error._awaits_token
+
+
+def _failure_reason(error: BaseException) -> str:
+    """Describes an exception within the hub's limit for the reason of a failure."""
+    message = str(error).strip() if isinstance(error, TaskFailure) else ""
+    reason = message or "".join(traceback.format_exception_only(error)).strip()
+    return reason.encode(errors="replace")[:_MAX_REASON_BYTES].decode(errors="ignore")
+
+
+# _patterns.py: Translates pydantic's regular expressions for the hub, whose `\w`, `\d`, `\s` and `.` are those of
+# JavaScript.
+
+# The members of each class in Rust, which pydantic uses by default, and in Python.
+_RUST_CLASSES = {"d": r"\p{Nd}", "s": r"\p{White_Space}", "w": r"\p{Alphabetic}\p{M}\p{Nd}\p{Pc}\u200c\u200d"}
+_PYTHON_CLASSES = {"d": r"\p{Nd}", "s": r"\p{White_Space}\x1c-\x1f", "w": r"\p{L}\p{N}_"}
+_ASCII_CLASSES = {"d": "0-9", "s": r"\t-\r ", "w": "0-9A-Za-z_"}
+_HUB_PROPERTY = re.compile(
+    r"L[ultmo]?|M[nce]?|N[dlo]?|P[cdseifo]?|S[mcko]?|Z[slp]?|C[cfson]?|Alphabetic|White_Space|Emoji|Emoji_Presentation"
+    r"|ASCII|Letter|(Lower|Upper)case_Letter|Mark|Number|Decimal_Number|Punctuation|Symbol|Separator|Control")
+_PATTERN_TOKEN = re.compile(
+    r"\\[pPxuU]\{[^}]*\}|\\[pP].|\\x..|\\u....|\\U........|\\.|\(\?P?<\w+>|\(\?.|([*+?]|\{[\d,]+\})[?+]?|.", re.DOTALL)
+_CLASS_TOKEN = re.compile(r"\\[pPxuU]\{[^}]*\}|\\[pP].|\\x..|\\u....|\\U........|\\.|&&|--|~~|.", re.DOTALL)
+_LEADING_FLAGS = re.compile(r"\(\?([a-z]+)\)")
+# The hub compiles a copy of a part for each repetition, and has room for 20,000 instructions.
+_MAX_REPETITIONS = 5000
+
+
+class _UntranslatablePattern(Exception):
+    """The message names the syntax that the hub lacks."""
+
+
+class _PatternTranslator:
+    def __init__(self, source: str, python_flags: int | None = None) -> None:
+        """`python_flags` is None if the pattern is for Rust's engine."""
+        self._is_python = python_flags is not None
+        self._flags = {
+            letter for letter, flag in zip("aimsx", (re.A, re.I, re.M, re.S, re.X), strict=True)  # noqa: FURB167
+            if flag & (python_flags or 0)}
+        if leading := _LEADING_FLAGS.match(source):
+            self._flags |= set(leading[1])
+        self._source = source
+        self._position = leading.end() if leading else 0
+        self._classes = _ASCII_CLASSES if "a" in self._flags else _PYTHON_CLASSES if self._is_python else _RUST_CLASSES
+
+    def translate(self) -> str:
+        """Returns a pattern that matches the same texts. Raises _UntranslatablePattern."""
+        if unknown := self._flags - set("asu"):
+            raise _UntranslatablePattern(f"the flag (?{min(unknown)})")
+        parts = []
+        was_quantifier = False
+        while self._position < len(self._source):
+            token = self._take(_PATTERN_TOKEN)
+            is_quantifier = token[0] in "*+?" or (token[0] == "{" and len(token) > 1)
+            if is_quantifier and was_quantifier:
+                raise _UntranslatablePattern("a repeated quantifier")
+            parts.append(self._quantifier(token) if is_quantifier else self._atom(token))
+            was_quantifier = is_quantifier
+        return "".join(parts)
+
+    def _take(self, pattern: re.Pattern[str]) -> str:
+        match = pattern.match(self._source, self._position)
+        if match is None:
+            raise _UntranslatablePattern("an unclosed class")
+        self._position = match.end()
+        return match[0]
+
+    def _quantifier(self, token: str) -> str:
+        is_long = any(int(count) > _MAX_REPETITIONS for count in re.findall(r"\d+", token))
+        if is_long or token[1:].endswith("+"):
+            raise _UntranslatablePattern(f"the quantifier {token}")
+        return token.replace("{,", "{0,")
+
+    def _atom(self, token: str) -> str:
+        if token == "[":
+            return self._bracketed_class()
+        if token == ".":
+            return r"[\s\S]" if "s" in self._flags else r"[^\n]"
+        if token == "$" and self._is_python:
+            return r"(?=\n?$)"
+        if token in (r"\A", r"\z", r"\Z"):
+            return "^" if token == r"\A" else "$"
+        if token.startswith("(?"):
+            if token.endswith(">") and len(token) > len("(?>"):
+                return "("
+            if token[2] not in ":=!":
+                raise _UntranslatablePattern(f"the group {token}")
+        elif members := self._class_members(token):
+            return f"[{'^' if token[1].isupper() else ''}{members}]"
+        return self._character(token)
+
+    def _class_members(self, token: str) -> str | None:
+        return self._classes.get(token[1:].lower()) if token[0] == "\\" else None
+
+    def _character(self, token: str) -> str:
+        if token[0] != "\\":
+            return token
+        letter, name = token[1:2], token[2:].strip("{}")
+        if letter in ("p", "P") and _HUB_PROPERTY.fullmatch(name):
+            return f"\\{letter}{{{name}}}"
+        if letter in ("x", "u", "U"):
+            return token if letter != "U" and "{" not in token else f"\\u{{{name}}}"
+        if letter == "a":
+            return r"\x07"
+        is_boundary = letter in ("<", ">") and not self._is_python
+        if is_boundary or (letter.isalnum() and letter not in "tnvfr"):
+            raise _UntranslatablePattern(token)
+        return token
+
+    def _bracketed_class(self) -> str:
+        is_negated = self._take(re.compile(r"\^?")) == "^"
+        members = r"\]" if self._take(re.compile(r"\]?")) else ""
+        # The hub has no nested classes, so each of \W, \D and \S becomes a class of its own.
+        complements = []
+        while (token := self._take(_CLASS_TOKEN)) != "]":
+            if not self._is_python and token in ("[", "&&", "--", "~~"):
+                raise _UntranslatablePattern(f"{token} in a class")
+            if not (named := self._class_members(token)):
+                members += r"\[" if token == "[" else self._character(token)
+                continue
+            # A hyphen after a class is literal, but must not start a range from the class's last member.
+            hyphen = self._take(re.compile(r"(-(?!-))?")) and r"\-"
+            complements += [named] if token[1].isupper() else []
+            members += hyphen if token[1].isupper() else named + hyphen
+        members = re.sub(r"^\^", r"\\^", members)
+        if not complements:
+            return f"[{'^' if is_negated else ''}{members}]"
+        choices = "|".join([*([f"[{members}]"] if members else []), *(f"[^{each}]" for each in complements)])
+        return rf"(?:(?!{choices})[\s\S])" if is_negated else f"(?:{choices})"
+
+
+# _policy_schemas.py: Generates the JSON Schema of a policy: what a model reads, together with what it writes, in the
+# hub's dialect.
+
+# These keywords carry facts through pydantic's schema generation, which resolves aliases, generics and nested types.
+# They are a field's merge rule, the schemas of other forms that the model writes, and a mark on a string that adds up.
+_RULE_KEYWORD = "x-moaiflow-merge"
+_WRITTEN_KEYWORD = "x-moaiflow-written"
+_QUANTITY_KEYWORD = "x-moaiflow-quantity"
+# These mark the second name of a field with a one-way alias, and list the names of each such field that is required.
+_OTHER_NAME_KEYWORD = "x-moaiflow-other-name"
+_EITHER_KEYWORD = "x-moaiflow-either"
+
+_NAMED_SCHEMAS = ("$defs", "definitions", "properties")
+_NESTED_SCHEMAS = (
+    "anyOf", "oneOf", "allOf", "not", "items", "prefixItems", "additionalProperties", "propertyNames", "contentSchema")
+# The other keywords that the hub knows. It rejects a schema with an unknown keyword, unless that starts with "x-".
+_PLAIN_KEYWORDS = frozenset([
+    "$comment", "$id", "$ref", "$schema", "const", "contentEncoding", "contentMediaType", "default", "deprecated",
+    "description", "discriminator", "enum", "example", "examples", "exclusiveMaximum", "exclusiveMinimum", "format",
+    "id", "maxItems", "maxLength", "maxProperties", "maximum", "minItems", "minLength", "minProperties", "minimum",
+    "multipleOf", "readOnly", "required", "title", "type", "uniqueItems", "writeOnly"])
+_UNCHECKED_KEYWORDS = frozenset([
+    "contains", "dependentRequired", "dependentSchemas", "if", "unevaluatedItems", "unevaluatedProperties"])
+# pydantic emits its own names for the constraints of a union, and for those that follow a validator.
+_CONSTRAINT_KEYWORDS = {
+    "ge": "minimum", "gt": "exclusiveMinimum", "le": "maximum", "lt": "exclusiveMaximum", "multiple_of": "multipleOf"}
+_BOUND_KEYWORDS = frozenset(_CONSTRAINT_KEYWORDS.values())
+# JSON Schema's bounds do not apply to strings, so the hub has this keyword for the bounds of a decimal.
+_DECIMAL_BOUNDS_KEYWORD = "x-decimal-bounds"
+_DECIMAL_PATTERN = r"^[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([Ee][+-]?[0-9]+)?$"
+_EXPONENT_PATTERN = r"^-?[0-9]+\.?[0-9]*[Ee][+-]?[0-9]+$"
+
+
+class _PolicySchemas:
+    """A mixin for pydantic's schema generator, whose validation schema refuses some values that the model writes."""
+
+    @property
+    def mode(self) -> str:
+        # Fields with defaults may be absent, even if the model's config asks for its serialization schema.
+        return "validation"
+
+    @mode.setter
+    def mode(self, _: str) -> None:
+        """Early versions of pydantic 2 assign the mode."""
+
+    @property
+    def _model_config(self) -> dict[str, Any]:
+        """Empty in early versions of pydantic 2."""
+        return getattr(getattr(self, "_config", None), "config_dict", {})
+
+    def generate_inner(self, schema: _CoreSchema) -> dict[str, JSON]:
+        generator = cast(Any, super())
+        try:
+            generated: dict[str, JSON] = generator.generate_inner(schema)
+        except sys.modules["pydantic_core"].PydanticOmit:
+            # SkipJsonSchema hides a field or a member of a union, which the model still writes.
+            if not schema.get("metadata"):
+                raise
+            generated = generator.generate_inner({**schema, "metadata": {}})
+        if (written := self._written_form(schema, generated)) is None:
+            return generated
+        # A definition is generated once, for all the places that refer to it.
+        target = self._definition_of(generated) if "ref" in schema else generated
+        target[_WRITTEN_KEYWORD] = [*target.get(_WRITTEN_KEYWORD, []), written]
+        return generated
+
+    def _definition_of(self, generated: dict[str, JSON]) -> dict[str, JSON]:
+        while "$ref" in generated:
+            generated = cast(Any, self).get_schema_from_definitions(generated["$ref"])
+        return generated
+
+    def _written_form(self, schema: _CoreSchema, generated: dict[str, JSON]) -> JSON:
+        """Returns None if the model writes only what the validation schema describes, and {} for an unknown form."""
+        kind = schema["type"]
+        if _has_own_serializer(schema):
+            returned = schema["serialization"].get("return_schema")
+            return self.generate_inner(returned) if returned else {}
+        metadata = schema.get("metadata") or {}
+        # The second name is that of pydantic 2.9.
+        if schema.get("json_schema_input_schema") or metadata.get("pydantic_js_input_core_schema"):
+            return self.generate_inner(schema["schema"]) if "schema" in schema else {}
+        if kind == "enum" and issubclass(schema["cls"], enum.Flag):
+            return {"type": "integer"}
+        hooks = metadata.get("pydantic_js_annotation_functions", ())
+        if any(isinstance(getattr(hook, "__self__", None), sys.modules["pydantic"].WithJsonSchema) for hook in hooks):
+            # A replaced schema can be stricter on purpose, but it does not change the type of the JSON.
+            actual = self.generate_inner({**schema, "metadata": {}})
+            if "type" in actual and "type" in generated and actual["type"] != generated["type"]:
+                return actual
+        config = self._model_config
+        is_number = config.get("ser_json_temporal", "iso8601") != "iso8601" or (
+            kind == "timedelta" and config.get("ser_json_timedelta") == "float")
+        return {"type": "number"} if is_number and kind in ("date", "datetime", "time", "timedelta") else None
+
+    def _named_required_fields_schema(self, fields: list[tuple[str, bool, _CoreSchema]]) -> dict[str, JSON]:
+        generated: dict[str, JSON] = cast(Any, super())._named_required_fields_schema(fields)
+        properties = generated["properties"]
+        declared = {name: field for name, _, field in fields}
+        for each in _field_names(declared, self._model_config):
+            name = each.read[0]
+            if not each.others or name not in properties:
+                continue
+            for other in each.others:
+                properties.setdefault(other, deepcopy(properties[name]) | {_OTHER_NAME_KEYWORD: True})
+            if name in generated.get("required", ()):
+                generated["required"].remove(name)
+                generated.setdefault(_EITHER_KEYWORD, []).append([name, *each.others])
+        return generated
+
+    def _get_alias_name(self, field: _CoreSchema, name: str) -> str:
+        # Some versions of pydantic use the alias even if the model does not read it.
+        reads_aliases = self._model_config.get("validate_by_alias", True)
+        return cast(Any, super())._get_alias_name(field, name) if reads_aliases else name
+
+    def handle_invalid_for_json_schema(self, schema: _CoreSchema, error_info: str) -> dict[str, JSON]:
+        return {}
+
+    def tagged_union_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
+        generated: dict[str, JSON] = cast(Any, super()).tagged_union_schema(schema)
+        # If a function selects the member, a value can fit the schemas of several members.
+        if callable(schema["discriminator"]) and "oneOf" in generated:
+            generated["anyOf"] = generated.pop("oneOf")
+        return generated
+
+    def decimal_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
+        generated: dict[str, JSON] = cast(Any, super()).decimal_schema(schema)
+        for choice in generated.get("anyOf", ()):
+            if choice.get("type") == "string":
+                choice[_QUANTITY_KEYWORD] = True
+                choice.update(_decimal_bounds(schema))
+                # Some versions of pydantic have a pattern that counts digits, but lacks the exponents that they write.
+                own = choice.pop("pattern", None)
+                if not schema.get("allow_inf_nan"):
+                    choice["pattern"] = f"{own}|{_EXPONENT_PATTERN}" if own else _DECIMAL_PATTERN
+        return generated
+
+    def timedelta_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
+        return {"type": "string", "format": "duration", _QUANTITY_KEYWORD: True}
+
+    def bytes_schema(self, schema: _CoreSchema) -> dict[str, JSON]:
+        # The bounds count bytes, but the hub would count characters.
+        generated: dict[str, JSON] = cast(Any, super()).bytes_schema(schema)
+        return {name: part for name, part in generated.items() if name not in ("minLength", "maxLength")}
+
+
+class _SchemaStandardizer:
+    """Removes the private keywords, and corrects the parts of pydantic's output that the hub would read differently."""
+
+    def __init__(self, root: dict[str, JSON], core: _CoreSchema) -> None:
+        self._root = root
+        self._python_flags = {
+            getattr(pattern, "pattern", pattern): getattr(pattern, "flags", 0) for schema, config in _all_schemas(core)
+            if (pattern := schema.get("pattern"))
+            and (isinstance(pattern, re.Pattern) or (config | schema).get("regex_engine") == "python-re")}
+        self._has_written_forms = _has_keyword(root, _WRITTEN_KEYWORD)
+
+    def standardize(self, schema: JSON, place: str) -> JSON:
+        """`place` names the class or the field, for warnings."""
+        if not isinstance(schema, dict):
+            return [self.standardize(each, place) for each in schema] if isinstance(schema, list) else schema
+        standard: dict[str, JSON] = {}
+        for name, part in schema.items():
+            standard |= self._keyword(name, part, schema, place)
+        if _has_decimal_choice(schema):
+            standard |= _decimal_bounds(schema)
+        for names in schema.get(_EITHER_KEYWORD, ()):
+            standard.setdefault("allOf", []).append({"anyOf": [{"required": [name]} for name in names]})
+        if _WRITTEN_KEYWORD not in schema:
+            return standard
+        # References start at the root, and tools show the notes of a field.
+        outer = {name: standard.pop(name) for name in ("$defs", "title", "description", "default") if name in standard}
+        written = [each for each in self.standardize(schema[_WRITTEN_KEYWORD], place) if each != standard]
+        return outer | ({"anyOf": [standard, *written]} if written else standard)
+
+    def _keyword(self, name: str, part: JSON, schema: dict[str, JSON], place: str) -> dict[str, JSON]:
+        if name in (_RULE_KEYWORD, _WRITTEN_KEYWORD, _QUANTITY_KEYWORD, _OTHER_NAME_KEYWORD, _EITHER_KEYWORD):
+            return {}
+        if name in ("default", "examples", *_BOUND_KEYWORDS, *_CONSTRAINT_KEYWORDS) and not _is_finite(part):
+            return {}
+        # The model checks the decoded text.
+        if name in ("minLength", "maxLength", "pattern") and schema.get("format") in ("base64", "base64url"):
+            return {f"x-{name}": part}
+        if name in _NAMED_SCHEMAS:
+            owner = f"{place}." if name == "properties" else ""
+            return {name: {label: self.standardize(each, owner + label) for label, each in part.items()}}
+        if name == "propertyNames":
+            return self._names(part, place)
+        if name in _NESTED_SCHEMAS:
+            # The written form of one member can fit another member too.
+            is_loose = name == "oneOf" and self._has_written_forms and "anyOf" not in schema
+            return {"anyOf" if is_loose else name: self.standardize(part, place)}
+        if name == "pattern":
+            pattern = self._pattern(part, place)
+            return {"x-pattern": getattr(part, "pattern", part)} if pattern is None else {name: pattern}
+        if name == "patternProperties":
+            return {name: {self._pattern(each, place) or "": self.standardize(x, place) for each, x in part.items()}}
+        # JSON Schema has no bounds for dates, so only the model checks them.
+        keyword = _CONSTRAINT_KEYWORDS.get(name, name)
+        if keyword in _BOUND_KEYWORDS:
+            is_expressible = isinstance(part, (int, float)) and (keyword == name or keyword not in schema)
+            return {keyword if is_expressible else f"x-{name}": part}
+        if name in _UNCHECKED_KEYWORDS:
+            _log.warning("the policy does not check the keyword %s of %s, because the hub lacks it", name, place)
+        return {name if name in _PLAIN_KEYWORDS or name.startswith("x-") else f"x-{name}": part}
+
+    def _names(self, schema: JSON, place: str) -> dict[str, JSON]:
+        """The names in an object are strings, whatever the type of a dict's keys."""
+        target = schema
+        if "$ref" in schema:
+            target = self._root.get("$defs", {}).get(schema["$ref"].removeprefix("#/$defs/"), {})
+        if _has_keyword([schema, target], _WRITTEN_KEYWORD):
+            return {}
+        if target.get("type", "string" if target is schema else None) == "string":
+            return {"propertyNames": self.standardize(schema, place)}
+        if target.get("type") == "integer" and "enum" in target:
+            return {"propertyNames": {"enum": list(map(str, target["enum"]))}}
+        return {}
+
+    def _pattern(self, pattern: str | re.Pattern[str], place: str) -> str | None:
+        source = pattern if isinstance(pattern, str) else pattern.pattern
+        flags = self._python_flags.get(source) if isinstance(pattern, str) else pattern.flags
+        try:
+            return _PatternTranslator(source, flags).translate()
+        except _UntranslatablePattern as error:
+            _log.warning(
+                "the policy does not check the pattern of %s, because the hub cannot match %s as the model does; "
+                "only the model checks it", place, error)
+            return None
+
+
+def _has_decimal_choice(schema: dict[str, JSON]) -> bool:
+    """Whether it is a union whose only strings are decimals."""
+    strings = [each for each in schema.get("anyOf", ()) if isinstance(each, dict) and each.get("type") == "string"]
+    return bool(strings) and all(_QUANTITY_KEYWORD in each and "format" not in each for each in strings)
+
+
+def _decimal_bounds(constraints: dict[str, Any]) -> dict[str, JSON]:
+    """Returns the keyword for those of the constraints that are finite bounds, under either of their names."""
+    bounds: dict[str, str] = {}
+    for name, bound in constraints.items():
+        keyword = _CONSTRAINT_KEYWORDS.get(name, name)
+        if keyword in _BOUND_KEYWORDS - {"multipleOf"} and isinstance(bound, (int, float, str, decimal.Decimal)):
+            with contextlib.suppress(ValueError):
+                bounds[keyword] = format(_parse_decimal(str(bound)), "f")
+    return {_DECIMAL_BOUNDS_KEYWORD: bounds} if bounds else {}
+
+
+def _has_keyword(value: JSON, keyword: str) -> bool:
+    if isinstance(value, dict):
+        return keyword in value or _has_keyword(list(value.values()), keyword)
+    return isinstance(value, list) and any(_has_keyword(each, keyword) for each in value)
+
+
+def _is_finite(value: JSON) -> bool:
+    if isinstance(value, (dict, list)):
+        return all(map(_is_finite, value.values() if isinstance(value, dict) else value))
+    return not isinstance(value, float) or math.isfinite(value)
+
+
+# _merge_rules.py: The annotation that gives a field of a model a merge rule.
+
+_RuleName = Literal["last", "sum", "set", "whole", "lines", "text"]
+_Format = Literal["text", "markdown", "yaml", "toml", "json", "code"]
+
+
+@dataclass(frozen=True)
+class MergeRule:
+    """Says how concurrent edits of a field merge, as in `tokens: Annotated[int, MergeRule("sum")]`. See `policy_for`.
+
+    With "last", the later write wins. With "sum", the changes of an int, float, Decimal or timedelta add up. With
+    "set", a list is unordered and unique. With "whole", the parts of a value do not merge. `MergeRule(key="name")`
+    matches a list's items by a field. With "text", a string merges by characters when copies edit it, so that several
+    authors can type into it.
+
+    With "lines", a merge that would have to guess is a conflict, in this field and in all its parts.
+    `MergeRule(format="yaml")` names the format of a text, and `MergeRule("lines", format="yaml")` does both.
+    """
+
+    name: _RuleName | None = None
+    _: KW_ONLY
+    # The field's name in the stored value, which is its alias if it has one.
+    key: str | None = None
+    format: _Format | None = None
+
+    def __post_init__(self) -> None:
+        if self.format is not None:
+            if self.format not in get_args(_Format):
+                raise ValueError(f"a format is one of {', '.join(get_args(_Format))}, not {self.format!r}")
+            is_valid = self.name in (None, "lines") and self.key is None
+        elif self.key is not None:
+            is_valid = self.name is None and isinstance(self.key, str)
+        else:
+            is_valid = self.name in get_args(_RuleName)
+        if not is_valid:
+            raise ValueError(
+                'a merge rule is "last", "sum", "set", "whole", "lines", "text", key="FIELD" or format="NAME", '
+                f"not {self!r}")
+
+    def _to_json(self) -> JSON:
+        if self.format is None:
+            return self.name or {"key": self.key}
+        return {"format": self.format, "lines": True} if self.name else {"format": self.format}
+
+    def __get_pydantic_core_schema__(self, source: Any, handler: Any) -> dict[str, Any]:
+        # pydantic adds the rule to this schema's metadata, which a recursive model shares with all its other uses.
+        schema = handler(source)
+        metadata = schema.get("metadata", {})
+        return {**schema, "metadata": {name: list(x) if isinstance(x, list) else x for name, x in metadata.items()}}
+
+    def __get_pydantic_json_schema__(self, schema: Any, handler: Any) -> dict[str, JSON]:
+        generated: dict[str, JSON] = handler(schema)
+        # The model's other schemas, such as the one in a tool's definition, stay as they are.
+        if not isinstance(handler.generate_json_schema, _PolicySchemas):
+            return generated
+        rule = self._to_json()
+        earlier = generated.get(_RULE_KEYWORD, rule)
+        # A later rule replaces an earlier one, but "lines" looks as if it added to it.
+        if earlier != rule and "lines" in (earlier, rule):
+            raise TypeError(
+                f"a field cannot have both the merge rules {earlier!r} and {rule!r}; give the rule lines to an "
+                'enclosing field, or use MergeRule("lines", format="NAME")')
+        return generated | {_RULE_KEYWORD: rule}
+
+
+# _model_fields.py: Describes the fields of pydantic models and dataclasses in the same way.
+
+@dataclass(frozen=True)
+class _ModelField:
+    attribute: str
+    # The field's name in a dump, and the names under which the model reads it, in order of preference.
+    dumped_name: str
+    stored_names: tuple[str, ...]
+    default: Any
+    default_factory: Any
+    # The field that identifies the items, if this field is a list.
+    item_key: str
+    # Whether it can be read from a nested place, to which a copy cannot write.
+    has_alias_path: bool = False
+    # Its names in a write of the whole model, unless another field reads them. A copy also finds it under these.
+    written_names: tuple[str, ...] = ()
+    # Whether its type names a Decimal, a timedelta or the like, outside nested classes.
+    declares_quantity: bool = False
+    annotation: Any = field(default=None, compare=False)
+    is_required: bool = False
+
+    def has_default(self, instance: object) -> bool:
+        """Whether a reader gets the same value if the field is not stored. A factory's result usually varies."""
+        value = getattr(instance, self.attribute, None)
+        kind: object = type(value)
+        if self.default_factory is not kind:
+            return kind is type(self.default) and bool(value == self.default)
+        fields = _model_fields(kind)
+        if fields is None:
+            return isinstance(value, (list, dict, set, frozenset, tuple)) and not value
+        return all(each.has_default(value) for each in fields)
+
+
+@functools.lru_cache(maxsize=1000)
+def _model_fields(model: Any) -> tuple[_ModelField, ...] | None:
+    """Returns None for any other class."""
+    if hasattr(model, "__pydantic_validator__"):
+        fields = getattr(model, "__pydantic_fields__", None) or getattr(model, "model_fields", {})
+        found = [_pydantic_field(model, name, info) for name, info in fields.items()]
+        readable = {name for each in found for name in each.stored_names}
+        return tuple(
+            dataclasses.replace(each, written_names=tuple(
+                name for name in each.written_names if name in each.stored_names or name not in readable))
+            for each in found)
+    if not dataclasses.is_dataclass(model):
+        return None
+    try:
+        hints = typing.get_type_hints(model, include_extras=True)
+    except NameError:
+        hints = {}
+    return tuple(
+        _ModelField(
+            each.name, each.name, (each.name,), each.default, each.default_factory, _item_key([hints.get(each.name)]),
+            declares_quantity=_names_quantity(hints.get(each.name)), annotation=hints.get(each.name),
+            is_required=each.init and each.default is each.default_factory is dataclasses.MISSING)
+        for each in dataclasses.fields(model))
+
+
+def _pydantic_field(model: Any, name: str, info: Any) -> _ModelField:
+    config = getattr(model, "model_config", None) or getattr(model, "__pydantic_config__", {})
+    alias = (info.validation_alias or info.alias) if config.get("validate_by_alias", True) else None
+    paths = [getattr(choice, "path", [choice]) for choice in getattr(alias, "choices", [alias or name])]
+    by_name = [name] if config.get("populate_by_name") or config.get("validate_by_name") else []
+    dumped_name = info.serialization_alias or info.alias or name
+    stored_names = (*(path[0] for path in paths if len(path) == 1), *by_name) or (dumped_name,)
+    return _ModelField(
+        name, dumped_name, stored_names, info.default, info.default_factory,
+        _item_key([*info.metadata, info.annotation]), any(len(path) > 1 for path in paths),
+        (dumped_name, name) if dataclasses.is_dataclass(model) else (dumped_name,), _names_quantity(info.annotation),
+        info.annotation, info.is_required())
+
+
+def _names_quantity(annotation: object) -> bool:
+    return annotation in _NUMERIC_STRING_TYPES or any(map(_names_quantity, get_args(annotation)))
+
+
+def _item_key(annotations: Iterable[object]) -> str:
+    pending = list(annotations)
+    for each in pending:
+        if isinstance(each, MergeRule) and each.key:
+            return each.key
+        pending += get_args(each)
+    return "id"
+
+
 # _quantities.py: Tells the strings that hold quantities, such as a Decimal, from texts that look alike, such as a
 # postcode. Two equal changes of a quantity must conflict, because each side may have added to it. Those of a text count
 # once. In doubt, a string is a quantity, because a needless conflict loses nothing.
@@ -3681,61 +3809,6 @@ def _round_trip_problem(value: object, write: Callable[[Any], Any], read: Callab
     if any(_changed_fields(value, again, "the value")):
         return f"{value!r:.100} is written as {text:.100} and read as {again!r:.100}"
     return None
-
-
-# _paths.py: Follows a path such as "/todos/id=3/title" through a value, as the hub does.
-
-_Path = tuple[str, ...]
-
-_PATH_SYNTAX = re.compile(r"(/([^/~]|~[01])*)*")
-_LIST_INDEX = re.compile("0|[1-9][0-9]*")
-
-
-def _parse_path(text: str) -> _Path:
-    if text == "":
-        return ()
-    if not isinstance(text, str) or not _PATH_SYNTAX.fullmatch(text):
-        raise ValueError(f'{text!r} is not a path such as "/todos/id=3/title"; build one with Edit.path')
-    return tuple(_path_segments(text))
-
-
-def _format_path(path: _Path) -> str:
-    return "".join(f"/{_escape_segment(segment)}" for segment in path)
-
-
-def _is_within(path: _Path, outer: _Path) -> bool:
-    """Whether `path` is at or below `outer`."""
-    return path[:len(outer)] == outer
-
-
-def _selects_by_id(segment: str) -> bool:
-    return segment.startswith("id=")
-
-
-def _has_selected_id(item: JSON, segment: str) -> bool:
-    return isinstance(item, dict) and type(item.get("id")) in (str, int) and f"id={item['id']}" == segment
-
-
-def _list_position(items: list[JSON], segment: str) -> int | None:
-    """The position that a segment selects, which may be the end. None if no item, or more than one, has the ID."""
-    if _selects_by_id(segment):
-        found = [index for index, item in enumerate(items) if _has_selected_id(item, segment)]
-        return found[0] if len(found) == 1 else None
-    if _LIST_INDEX.fullmatch(segment) and int(segment) <= len(items):
-        return int(segment)
-    return len(items) if segment == "-" else None
-
-
-def _part_at(value: JSON, path: _Path) -> JSON:
-    """Returns _ABSENT if the path leads nowhere."""
-    for segment in path:
-        if isinstance(value, dict):
-            value = value.get(segment, _ABSENT)
-        elif isinstance(value, list) and (index := _list_position(value, segment)) is not None and index < len(value):
-            value = value[index]
-        else:
-            return _ABSENT
-    return value
 
 
 # _dataclass_loading.py: Builds dataclasses from JSON and checks their types, with only the standard library.
@@ -4523,6 +4596,147 @@ def _merged_versions(fields: dict[str, JSON], base: object) -> list[JSON] | None
         return None
 
 
+# _draft_edits.py: Changes the plain JSON of a transaction's draft in place, as the hub applies edits at a path.
+
+_PLAIN_ENCODER = json.JSONEncoder(allow_nan=False)
+# The default context would round a sum to 28 digits.
+_EXACT_SUMS = decimal.Context(prec=1000)
+
+
+def _plain_copy(value: object) -> JSON:
+    """Returns the value as the hub would store it. Raises TypeError or ValueError if it is not JSON."""
+    try:
+        return json.loads(_PLAIN_ENCODER.encode(value))
+    except (TypeError, ValueError, RecursionError):
+        return json.loads(_encode_json(_stored_value(value)))
+
+
+def _assign_child(container: JSON, segment: str, value: JSON) -> None:
+    if isinstance(container, dict):
+        container[segment] = value
+    elif not isinstance(container, list):
+        raise TypeError(f"a value of the type {type(container).__name__} cannot have the part {segment!r}")
+    elif (index := _list_position(container, segment)) is not None:
+        container[index:index + 1] = [value]
+    else:
+        _check_new_item(segment, value)
+        _append_item(container, value)
+
+
+def _check_new_item(segment: str, item: JSON) -> None:
+    if not _selects_by_id(segment):
+        raise ValueError(f"the list has no item {segment!r}")
+    if not _has_selected_id(item, segment):
+        raise ValueError(f"the list has no item with {segment}, and a new one must have that id")
+
+
+def _remove_child(container: JSON, segment: str) -> None:
+    if isinstance(container, dict):
+        container.pop(segment, None)
+    elif isinstance(container, list) and (index := _list_position(container, segment)) is not None:
+        del container[index:index + 1]
+
+
+def _after_append(current: JSON, item: JSON) -> JSON:
+    """Extends a list in place."""
+    if isinstance(current, str) and isinstance(item, str):
+        return current + item
+    items = [] if current is _ABSENT else current
+    if not isinstance(items, list):
+        raise TypeError(f"cannot append {item!r:.100} to {current!r:.100}")
+    _append_item(items, item)
+    return items
+
+
+def _append_item(items: list[JSON], item: JSON) -> None:
+    id = item.get("id") if isinstance(item, dict) else None
+    if id is not None and any(isinstance(each, dict) and each.get("id") == id for each in items):
+        raise ValueError(f"the list already has an item with the id {id!r}")
+    items.append(item)
+
+
+def _after_increment(current: JSON, by: float | str) -> JSON:
+    if current is _ABSENT:
+        return by
+    if type(current) in (int, float) and not isinstance(by, str):
+        return current + by
+    if not isinstance(current, str):
+        raise TypeError(f"cannot add {by!r} to {current!r:.100}")
+    if "P" in current:
+        return _format_duration(_parse_duration(current) + _parse_duration(str(by)))
+    return format(_EXACT_SUMS.add(_parse_decimal(current), _parse_decimal(str(by))), "f")
+
+
+# _bounds.py: The range that an increment's result must be in. It is checked as the hub checks it.
+
+# A string holds a decimal number or an ISO 8601 duration.
+_Amount = float | decimal.Decimal | datetime.timedelta | str
+_PlainAmount = float | str
+
+
+def _plain_amount(name: str, amount: _Amount) -> _PlainAmount:
+    plain = _plain_copy(amount)
+    if isinstance(plain, bool) or not isinstance(plain, (int, float, str)):
+        raise TypeError(f"{name} must be a number, a Decimal or a timedelta, not {amount!r}")
+    return plain
+
+
+@dataclass(frozen=True)
+class _Bounds:
+    min: _PlainAmount | None
+    max: _PlainAmount | None
+
+    @staticmethod
+    def between(min: _Amount | None, max: _Amount | None) -> _Bounds | None:
+        """Returns None if there is no bound. Raises TypeError or ValueError if the hub would reject the bounds."""
+        if min is None and max is None:
+            return None
+        low = None if min is None else _plain_amount("min", min)
+        high = None if max is None else _plain_amount("max", max)
+        ends = [end for end in (low, high) if end is not None]
+        if _is_less(ends[-1], ends[0]):
+            raise ValueError(f"max must not be less than min, but {max!r} is less than {min!r}")
+        return _Bounds(low, high)
+
+    @property
+    def fields(self) -> dict[str, JSON]:
+        return _without_none(min=self.min, max=self.max)
+
+    def after_increment(self, key: str, path: str, current: JSON, by: _PlainAmount) -> JSON:
+        """Raises OutOfBounds if the sum is outside the bounds."""
+        total = _after_increment(current, by)
+        value = 0 if current is _ABSENT else current
+        if isinstance(total, float):
+            # In binary, taking 0.1 and 0.2 from 0.3 would be an overdraft.
+            total = float(_EXACT_SUMS.add(_magnitude(value), _magnitude(by)))
+        if (self.min is not None and _is_less(total, self.min)) or (self.max is not None and _is_less(self.max, total)):
+            place = {"state_key": key, "path": path}
+            detail = f"{key}{path} is {value!r}, so adding {by!r} would leave the increment's bounds"
+            failed = [place if current is _ABSENT else place | {"value": value}]
+            problem = {"status": 409, "code": "out_of_bounds", "detail": detail, "value": value, "failed": failed}
+            raise OutOfBounds(409, problem | place)
+        return total
+
+
+def _is_less(left: _PlainAmount, right: _PlainAmount) -> bool:
+    first, second = _magnitude(left), _magnitude(right)
+    # Only 0 is both a number and a duration.
+    if _is_duration(left) != _is_duration(right) and (second if _is_duration(left) else first):
+        raise TypeError(f"cannot compare {left!r} with {right!r}, because only one of them is a duration")
+    return first < second
+
+
+def _is_duration(amount: _PlainAmount) -> bool:
+    return isinstance(amount, str) and "P" in amount
+
+
+def _magnitude(amount: _PlainAmount) -> decimal.Decimal:
+    """A duration counts in microseconds, and a float as the decimal that it prints as."""
+    if _is_duration(amount):
+        return decimal.Decimal(_parse_duration(str(amount)) // datetime.timedelta(microseconds=1))
+    return _parse_decimal(str(amount))
+
+
 # _documents.py: The edits, bases and results of document writes. The hub does all merging.
 
 _Side = Literal["stored", "written"]
@@ -4613,9 +4827,15 @@ class Edit:
         return _without_none(op="move", path=path, section=section, before=before, after=after)
 
     @staticmethod
-    def increment(path: str, by: float | decimal.Decimal | datetime.timedelta | str = 1) -> dict[str, JSON]:
-        """Adds to a number, or to a string that holds a decimal or a duration. An absent value counts as 0."""
-        return {"op": "increment", "path": path, "by": by}
+    def increment(
+        path: str, by: _Amount = 1, *, min: _Amount | None = None, max: _Amount | None = None
+    ) -> dict[str, JSON]:
+        """Adds to a number, or to a string that holds a decimal or a duration. An absent value counts as 0.
+
+        If the result would be below `min` or above `max`, the whole write raises `OutOfBounds`. The hub checks that
+        against the current value, so concurrent takers need no read and no retry.
+        """
+        return {"op": "increment", "path": path, "by": by} | _without_none(min=min, max=max)
 
     @staticmethod
     def replace_text(path: str, old: str, new: str, *, section: str | None = None) -> dict[str, JSON]:
@@ -4892,6 +5112,7 @@ _AUTOMATIC_FIELDS = {
     "same_change": "two equal additions to a Decimal or a timedelta can count once",
     "scope": "locks do not exclude the same agent's other handlers",
     "separate_files": "one worker can run tasks with the same files at once",
+    "task": "questions and proposals do not record their handler's task",
     "trace_context": "traces do not reach the handlers",
 }
 # The query parameters and the fields of a write that came with documents.
@@ -4911,6 +5132,8 @@ def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | 
         _warn_of_older_hub(name)
         return reduced
     if name not in _AUTOMATIC_FIELDS or "no such field" not in error.detail:
+        return None
+    if name == "task" and not isinstance(body.get(name), _AutomaticOption):
         return None
     _warn_of_older_hub(name)
 
@@ -5699,6 +5922,8 @@ def _error_class(problem: dict[str, JSON]) -> type[HubError]:
         return MergeConflict
     if problem["code"] == "schema_violation":
         return SchemaViolation
+    if problem["code"] == "out_of_bounds":
+        return OutOfBounds
     return LeaseLost if problem["code"] == "lease_lost" else HubError
 
 
@@ -10665,6 +10890,14 @@ class PreparedChange(Generic[_Result_co]):
 
 
 @dataclass(frozen=True)
+class _TransactionChange(PreparedChange[Any]):
+    """The effect of one run of a transaction's function."""
+
+    # The field `ask` of a completion.
+    question: dict[str, JSON] | None = field(hash=False)
+
+
+@dataclass(frozen=True)
 class PendingChange:
     """The writes that wait for a vote or an answer, compared with the values that are stored now."""
 
@@ -10678,7 +10911,7 @@ class PendingChange:
     # Whether its author may not write a key, so that it needs the rights of the person who answers.
     needs_person: bool
     # The steps for each key. Each has a `path`, `old` and `new` unless that side is absent, and in a list or a text
-    # an `index` or a `line`.
+    # an `index` or a `line`. `id_path` is the path with the IDs of list items, and `section` is a Markdown heading.
     diffs: dict[str, list[dict[str, JSON]]] = field(hash=False)
 
     @staticmethod
@@ -11213,6 +11446,11 @@ class _Scope:
     def elements(self) -> tuple[str, ...]:
         return self.handler + self.blocks
 
+    @property
+    def task(self) -> str | None:
+        """The id of the handler's task. A token starts with it."""
+        return self.handler[-1].partition(".")[0] if self.handler else None
+
     def for_handler(self, token: str) -> _Scope:
         return _Scope(handler=(*self.blocks[:_MAX_SCOPE_DEPTH - 1], token))
 
@@ -11312,6 +11550,13 @@ class _Agent:
     @property
     def _agent_path(self) -> str:
         return f"/agents/{_quote(self.agent)}"
+
+    @staticmethod
+    def _task_field(task: _TaskRef | None, *, is_required: bool = False) -> dict[str, JSON]:
+        """Names `task`, or else the running handler's task. An older hub gets the latter only if it `is_required`."""
+        if task is None and (handled := _Scope.current().task):
+            return {"task": handled if is_required else _AutomaticOption(handled)}
+        return {} if task is None else {"task": str(task)}
 
     def _post(
         self, path: str, fields: dict[str, JSON], id: str | None = None, *, has: str | None, **options: Any
@@ -11545,18 +11790,24 @@ class _Mail(_Agent):
         self, question: str, *, choices: list[str] | None = None, default: str | None = None,
         person: str | None = None, role: str | None = None, timeout_ms: int | None = None,
         on_answer: Mapping[str, _Approvable] | None = None, wait_ms: int = 0, id: str | None = None,
+        name: str | None = None, task: _TaskRef | None = None,
     ) -> Question:
         """Asks a person, waits up to `wait_ms` for the `answer`, and returns the question.
 
         Without `choices`, any answer is allowed. `default` applies if there is no answer within `timeout_ms`, which
         defaults to one day. `on_answer` maps a choice to what is applied atomically with that answer: a change from
         `State.prepare`, or a list of writes and checks as in `State.batch`.
+
+        The question records its `task`. In a worker's handler, the default is the handler's task. Pass it yourself in a
+        `working` block, and in a thread that the handler has started.
+
+        `name` makes the question unique within its task, which this agent must hold. A later attempt that asks under
+        that name gets the first question or its outcome, whatever its own text and change are. Cancelling the task
+        withdraws the question. Without a name, a retried task asks again. See also `Transaction.ask_person`.
         """
-        items = None if on_answer is None else {
-            choice: self.swarm._change_items(change) for choice, change in on_answer.items()}
-        fields = _without_none(
+        fields = self._task_field(task, is_required=name is not None) | self.swarm._question_fields(
             question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
-            on_answer=items)
+            on_answer=on_answer, name=name)
         with _needing_transactions():
             asked: Question = self._post("/questions", fields, id, has="state")
         _log_warning_of("question", asked)
@@ -12154,77 +12405,6 @@ class _Sealer:
             return None
         _splice_list(items, len(origin), len(items), [self._seal(item) for item in added])
         return items
-
-
-# _draft_edits.py: Changes the plain JSON of a transaction's draft in place, as the hub applies edits at a path.
-
-_PLAIN_ENCODER = json.JSONEncoder(allow_nan=False)
-# The default context would round a sum to 28 digits.
-_EXACT_SUMS = decimal.Context(prec=1000)
-
-
-def _plain_copy(value: object) -> JSON:
-    """Returns the value as the hub would store it. Raises TypeError or ValueError if it is not JSON."""
-    try:
-        return json.loads(_PLAIN_ENCODER.encode(value))
-    except (TypeError, ValueError, RecursionError):
-        return json.loads(_encode_json(_stored_value(value)))
-
-
-def _assign_child(container: JSON, segment: str, value: JSON) -> None:
-    if isinstance(container, dict):
-        container[segment] = value
-    elif not isinstance(container, list):
-        raise TypeError(f"a value of the type {type(container).__name__} cannot have the part {segment!r}")
-    elif (index := _list_position(container, segment)) is not None:
-        container[index:index + 1] = [value]
-    else:
-        _check_new_item(segment, value)
-        _append_item(container, value)
-
-
-def _check_new_item(segment: str, item: JSON) -> None:
-    if not _selects_by_id(segment):
-        raise ValueError(f"the list has no item {segment!r}")
-    if not _has_selected_id(item, segment):
-        raise ValueError(f"the list has no item with {segment}, and a new one must have that id")
-
-
-def _remove_child(container: JSON, segment: str) -> None:
-    if isinstance(container, dict):
-        container.pop(segment, None)
-    elif isinstance(container, list) and (index := _list_position(container, segment)) is not None:
-        del container[index:index + 1]
-
-
-def _after_append(current: JSON, item: JSON) -> JSON:
-    """Extends a list in place."""
-    if isinstance(current, str) and isinstance(item, str):
-        return current + item
-    items = [] if current is _ABSENT else current
-    if not isinstance(items, list):
-        raise TypeError(f"cannot append {item!r:.100} to {current!r:.100}")
-    _append_item(items, item)
-    return items
-
-
-def _append_item(items: list[JSON], item: JSON) -> None:
-    id = item.get("id") if isinstance(item, dict) else None
-    if id is not None and any(isinstance(each, dict) and each.get("id") == id for each in items):
-        raise ValueError(f"the list already has an item with the id {id!r}")
-    items.append(item)
-
-
-def _after_increment(current: JSON, by: float | str) -> JSON:
-    if current is _ABSENT:
-        return by
-    if type(current) in (int, float) and not isinstance(by, str):
-        return current + by
-    if not isinstance(current, str):
-        raise TypeError(f"cannot add {by!r} to {current!r:.100}")
-    if "P" in current:
-        return _format_duration(_parse_duration(current) + _parse_duration(str(by)))
-    return format(_EXACT_SUMS.add(_parse_decimal(current), _parse_decimal(str(by))), "f")
 
 
 # _field_writes.py: Finds the top-level fields that a transaction has changed in an object, so that it need not send the
@@ -13852,16 +14032,20 @@ class _Addition:
     op: str
     path: _Path
     operand: JSON
+    bounds: _Bounds | None = None
 
     @property
     def is_counting(self) -> bool:
         return self.op == "increment" and not self.path and type(self.operand) is int
 
-    def applied_to(self, current: JSON) -> JSON:
+    def applied_to(self, key: str, current: JSON) -> JSON:
+        if self.bounds:
+            return self.bounds.after_increment(key, _format_path(self.path), current, self.operand)
         return (_after_append if self.op == "append" else _after_increment)(current, self.operand)
 
     def as_edit(self) -> dict[str, JSON]:
-        return {"op": self.op, "path": _format_path(self.path), "value" if self.op == "append" else "by": self.operand}
+        edit = {"op": self.op, "path": _format_path(self.path), "value" if self.op == "append" else "by": self.operand}
+        return edit | self.bounds.fields if self.bounds else edit
 
 
 @dataclass(frozen=True)
@@ -13898,7 +14082,10 @@ class _KeyDraft:
         return path if widened is None and part is None else widened
 
     def open(self, path: _Path, value: JSON, check: JSON) -> None:
-        """Takes a stored part, and repeats in it what the function has changed there."""
+        """Takes a stored part, and repeats in it what the function has changed there.
+
+        If an addition does not apply, the part stays closed, so the commit still has that addition and its bounds.
+        """
         if self._part_around(path) is not None:
             return
         is_absent = value is _ABSENT
@@ -14020,7 +14207,8 @@ class _KeyDraft:
         return {"delete": True} if value is _ABSENT else {"merge": value}
 
     def _partial_write(self, changed: dict[_Path, JSON]) -> dict[str, JSON]:
-        if not changed and all(each.is_counting for each in self._unchecked):
+        # Only an edit can have bounds.
+        if not changed and all(each.is_counting and not each.bounds for each in self._unchecked):
             ops = [{"op": "increment", "by": each.operand} for each in self._unchecked]
             return {"ops": ops} if ops else {}
         edits = [self._edit_of(path, value) for path, value in changed.items()]
@@ -14074,7 +14262,7 @@ class _KeyDraft:
     def _apply(self, part: _OpenedPart, addition: _Addition) -> None:
         current = part.value_at(addition.path)
         is_json = current is _ABSENT or isinstance(current, (dict, list))
-        value = addition.applied_to(current if is_json else _plain_copy(current))
+        value = addition.applied_to(self._key, current if is_json else _plain_copy(current))
         self._keep_placeholders_around(addition.path)
         self._store(part, addition.path, value)
         if current is _ABSENT and part.seen is None and addition.is_counting:
@@ -14134,8 +14322,11 @@ class _ReadRequest:
 class _TransactionState:
     """All accepted reads have the values that the swarm had at one revision."""
 
-    def __init__(self, calls: _CallLog) -> None:
+    def __init__(self, calls: _CallLog, *, completes_task: bool) -> None:
         self._calls = calls
+        self._completes_task = completes_task
+        # The field `ask` of the completion.
+        self.question: dict[str, JSON] | None = None
         self._drafts: dict[str, _KeyDraft] = {}
         self._reads = 0
         self._epoch = ""
@@ -14157,6 +14348,16 @@ class _TransactionState:
         if key not in self._drafts:
             self._drafts[key] = _KeyDraft(key)
         return self._drafts[key]
+
+    def ask(self, question: dict[str, JSON]) -> None:
+        self.check_usable()
+        if not self._completes_task:
+            raise RuntimeError(
+                "only a transaction that completes a task can ask a question; return the function from a worker's "
+                "handler, or pass it to complete")
+        if self.question is not None:
+            raise RuntimeError("a transaction can ask only one question")
+        self.question = question
 
     @property
     def checks(self) -> list[dict[str, JSON]]:
@@ -14331,11 +14532,11 @@ class Transaction:
     fails the transaction. An abandoned read fails nothing.
     """
 
-    def __init__(self, swarm: Swarm, patience: float | None) -> None:
+    def __init__(self, swarm: Swarm, patience: float | None, *, completes_task: bool) -> None:
         self._swarm = swarm
         self._patience = patience
         self._calls = _Calls()
-        self._state = _TransactionState(self._calls.log)
+        self._state = _TransactionState(self._calls.log, completes_task=completes_task)
 
     @overload
     def read(self, key: str, type: None = None, *, path: str = ..., default: JSON = ...) -> JSON: ...
@@ -14450,13 +14651,36 @@ class Transaction:
 
     @_Calls.tracked(_CallKind.WRITE)
     def increment(
-        self, key: str, by: float | decimal.Decimal | datetime.timedelta | str = 1, *, path: str = ""
+        self, key: str, by: _Amount = 1, *, path: str = "", min: _Amount | None = None, max: _Amount | None = None
     ) -> None:
-        """Adds to a counter, or to the number at `path`. It checks nothing unless you also open the part."""
-        amount = _plain_copy(by)
-        if isinstance(amount, bool) or not isinstance(amount, (int, float, str)):
-            raise TypeError(f"by must be a number, a Decimal or a timedelta, not {by!r}")
-        self._state.draft(key).add(_Addition("increment", _parse_path(path), amount))
+        """Adds to a counter, or to the number at `path`. It checks nothing unless you also open the part.
+
+        If the result would be below `min` or above `max`, the commit raises `OutOfBounds` and writes nothing. Other
+        agents' increments do not repeat the function. If you open the part, this call or the later one raises instead.
+        """
+        addition = _Addition("increment", _parse_path(path), _plain_amount("by", by), _Bounds.between(min, max))
+        self._state.draft(key).add(addition)
+
+    @_Calls.tracked(_CallKind.WRITE)
+    def ask_person(
+        self, question: str, *, choices: list[str] | None = None, default: str | None = None,
+        person: str | None = None, role: str | None = None, timeout_ms: int | None = None,
+        on_answer: Mapping[str, _Approvable] | None = None, name: str | None = None,
+    ) -> None:
+        """Asks a person in the commit that completes the task, so that a retried task never asks twice.
+
+        The arguments are those of `Member.ask_person`. With a `name`, the task's `questions` has the id and the
+        outcome. Call `State.prepare` for `on_answer` within the function, so that each run has a current change.
+        That change must not rely on a part that this transaction changes.
+
+        Raises:
+            RuntimeError: The transaction does not complete a task, or has already asked a question.
+        """
+        with self._calls.unlocked():
+            fields = self._swarm._question_fields(
+                question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
+                on_answer=on_answer, name=name)
+        self._state.ask(_plain_copy(fields))
 
     def _open(self, key: str, path: _Path) -> _KeyDraft:
         """The loop repeats only to confirm the earlier reads, or after a concurrent read of the same function."""
@@ -14512,10 +14736,11 @@ def _as_result(value: JSON, model: _ModelType | None, default: JSON) -> JSON:
 
 
 def _run_once(
-    swarm: Swarm, function: Callable[[Transaction], JSON], patience: float | None
-) -> PreparedChange[JSON] | HubError:
+    swarm: Swarm, function: Callable[[Transaction], JSON], patience: float | None, *,
+    completes_task: bool,
+) -> _TransactionChange | HubError:
     """Returns the failed check if a read was stale, even if the function has caught that error."""
-    tx = Transaction(swarm, patience)
+    tx = Transaction(swarm, patience, completes_task=completes_task)
     state, calls, reference = tx._state, tx._calls, weakref.ref(tx)
     try:
         result = function(tx)
@@ -14525,7 +14750,7 @@ def _run_once(
         with calls.lock:
             state.check_usable()
             calls.log.phase = _RunPhase.RETURNED
-            change = PreparedChange(cast(list[Write], state.finish()), state.checks, result)
+            change = _TransactionChange(cast(list[Write], state.finish()), state.checks, result, state.question)
             if calls.quiet_pauses(is_shared=reference() is not None, has_drafts=state.has_drafts):
                 state.watch_drafts()
         _wait_for_late_calls(swarm, calls, reference, state.has_drafts)
@@ -14572,7 +14797,8 @@ def _wait_for_late_calls(
 
 def _run_transaction(
     swarm: Swarm, function: Callable[[Transaction], Any],
-    commit: Callable[[PreparedChange[JSON]], _Returned], attempts: int, patience: float | None = None,
+    commit: Callable[[_TransactionChange], _Returned], attempts: int, patience: float | None = None, *,
+    completes_task: bool = False,
 ) -> _Returned:
     """`commit` must use a new idempotency key for each call, because a failed check uses up its key."""
     if not callable(function):
@@ -14582,7 +14808,7 @@ def _run_transaction(
     call = _Executor.adapt(function)
     pauses = _conflict_pauses()
     for attempt in range(1, attempts + 1):
-        outcome = _run_once(swarm, call, patience)
+        outcome = _run_once(swarm, call, patience, completes_task=completes_task)
         if isinstance(outcome, HubError):
             failure = outcome
         else:
@@ -14847,9 +15073,21 @@ class State(StateReader, _DocumentWriter):
         # The hub accepts a reading's revision as a base if it knows who has read the value.
         self._read_headers = {"Moai-Reader": _quote(agent)}
 
-    def increment(self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None) -> Written:
-        """Adds to a counter."""
-        return self.perform(key, [{"op": "increment", "by": by}], lease=lease, id=id)
+    def increment(
+        self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None, min: int | None = None,
+        max: int | None = None,
+    ) -> Written:
+        """Adds to a counter.
+
+        If the result would be below `min` or above `max`, it raises `OutOfBounds`. With a bound, the hub does not
+        return the new value, so `reading` is None. For a decimal or a part of a document, use `Edit.increment`.
+        """
+        if min is None and max is None:
+            return self.perform(key, [{"op": "increment", "by": by}], lease=lease, id=id)
+        if isinstance(by, bool) or not isinstance(by, int):
+            raise TypeError(f"a counter takes only integers, not {by!r}; use edit with Edit.increment")
+        merged = self.edit(key, Edit.increment("", by, min=min, max=max), lease=lease, id=id)
+        return Written(merged.key, merged.revision, merged.version, merged.cursor, None, [])
 
     def add(self, key: str, element: JSON, *, lease: str | None = None, id: str | None = None) -> Written:
         """Adds an element to a set."""
@@ -14933,7 +15171,8 @@ class State(StateReader, _DocumentWriter):
 
         `checks` are the readings that the writes rely on. If one of those values has changed, nothing is written, and
         the call raises `HubError` with the code `check_failed`. That uses up the `id`. For a key that must be absent,
-        pass {"state_key": key, "check": 0}. `transact` builds the checks for you.
+        pass {"state_key": key, "check": 0}. `transact` builds the checks for you. The error's `failed` has the current
+        values, each with a `base` for the next check.
         """
         body = _without_none(agent_id=self.agent, lease=lease) | self._swarm._change_fields(writes, checks)
         with _needing_documents(writes), _needing_transactions():
@@ -14952,6 +15191,7 @@ class State(StateReader, _DocumentWriter):
 
         Raises:
             HubError: With the code `check_failed`, all `attempts` were outdated, and nothing was written.
+            OutOfBounds: An increment would leave its bounds. Nothing was written, and the function does not run again.
             Unreachable: The commit may or may not have been applied. Read the keys before you repeat the call.
         """
         def send(writes: Sequence[JSON], checks: Sequence[JSON]) -> None:
@@ -15244,7 +15484,7 @@ class _Tasks(_Agent):
         return value is the result. It runs up to `attempts` times, so do the task's slow work before this call.
 
         A repeated call with the same token has no further effect, so it is safe after `Unreachable`. After a
-        `MergeConflict` or a failed check, you still hold the task.
+        `MergeConflict`, `OutOfBounds` or a failed check, you still hold the task.
         """
         if _is_transaction_function(result):
             if writes or checks or id:
@@ -15263,12 +15503,15 @@ class _Tasks(_Agent):
         function. Items succeed or fail independently. A failed item's outcome has an `error` with a `code`, such as
         `lease_lost`. A malformed item raises `HubError`, and then no task is completed. The call is safe to repeat. It
         needs a hub of version 0.3.0 or later.
+
+        An item's `ask` is a dict with the arguments of `Transaction.ask_person`.
         """
         if not completions:
             return []
         items = [
             _without_none(**{**completion, "checks": None})
             | self.swarm._change_fields(completion.get("writes"), completion.get("checks"))
+            | ({"ask": self.swarm._question_fields(**completion["ask"])} if completion.get("ask") else {})
             for completion in completions]
         with (
             _needing_documents(write for item in items for write in item.get("writes", ())), _needing_transactions(),
@@ -15312,27 +15555,37 @@ class _Tasks(_Agent):
         return self._post(f"{_task_path(task)}/notes", {"text": text}, id, has="state")
 
     def prune(
-        self, ended_by: str | datetime.datetime, *, dead: bool = False, dry_run: bool = False, id: str | None = None
+        self, ended_by: str | datetime.datetime, *, dead: bool = False, dry_run: bool = False, id: str | None = None,
+        questions: bool = False,
     ) -> int:
         """Removes the completed and cancelled tasks that ended by a time, and returns their number.
 
         With `dead`, it removes dead tasks too. It keeps the tasks of unfinished plans and the dependencies of
         unfinished tasks. `dry_run` only counts. Needs the admin role.
+
+        With `questions`, it also removes the questions that ended by that time, and adds their number to the result.
+        Their text stays in the history until `Swarm.trim`.
         """
-        fields = _without_none(ended_by=_timestamp(ended_by), dry_run=dry_run, dead=dead or None)
-        response = self._post("/prune", fields, id, has="tasks")
-        return int(response["tasks"])
+        fields = _without_none(ended_by=_timestamp(ended_by), dry_run=dry_run)
+        count = 0
+        if questions:
+            # This comes first, so that a hub without the route removes nothing.
+            response = self._post("/questions/prune", fields, id and f"questions/{id}", has="questions")
+            count = int(response["questions"])
+        response = self._post("/prune", fields | _without_none(dead=dead or None), id, has="tasks")
+        return count + int(response["tasks"])
 
     def _complete_with(
         self, token: str, function: Callable[[Transaction], Any], *, messages: Sequence[NewMessage] | None = None,
         attempts: int = _DEFAULT_ATTEMPTS, patience: float | None = None,
     ) -> TaskOutcome:
-        def commit(change: PreparedChange[JSON]) -> TaskOutcome:
+        def commit(change: _TransactionChange) -> TaskOutcome:
             fields = _without_none(
-                result=change.result, writes=change.writes or None, checks=change.checks or None, messages=messages)
+                result=change.result, writes=change.writes or None, checks=change.checks or None, messages=messages,
+                ask=change.question)
             return self._send_completion(token, fields, None, patience=patience)
 
-        return _run_transaction(self.swarm, function, commit, attempts, patience)
+        return _run_transaction(self.swarm, function, commit, attempts, patience, completes_task=True)
 
     def _send_completion(self, token: str, fields: dict[str, JSON], id: str | None, **limits: Any) -> TaskOutcome:
         with _completing([token]) as completed:
@@ -15383,7 +15636,7 @@ class _Votes(_Agent):
         threshold: _Threshold | None = None, participation: _Threshold | None = None,
         electorate: list[str] | None = None, timeout_ms: int | None = None, about: ProposalSubject | None = None,
         on_approval: _Approvable | None = None, fallback: Strategy | None = None, id: str | None = None,
-        options: list[str] | None = None, late_voters: bool = False,
+        options: list[str] | None = None, late_voters: bool = False, task: _TaskRef | None = None,
     ) -> Proposal:
         """Opens a proposal and returns it. Agents vote on it by its `id`.
 
@@ -15400,12 +15653,13 @@ class _Votes(_Agent):
             options: 2 to 16 named alternatives. The proposal is approved if one option alone reaches the threshold, and
                 `winner` then names it.
             late_voters: Also lets agents vote that register after the proposal has opened.
+            task: The task that the proposal belongs to. In a worker's handler, the default is the handler's task.
         """
         items = None if on_approval is None else self.swarm._change_items(on_approval)
         fields = _without_none(
             algorithm=algorithm, f=f, threshold=threshold, participation=participation, electorate=electorate,
             timeout_ms=timeout_ms, about=about, on_approval=items, fallback=fallback, options=options,
-            late_voters=late_voters or None)
+            late_voters=late_voters or None) | self._task_field(task)
         with _needing_transactions():
             proposal: Proposal = self._post("/proposals", fields | {"body": body}, id, has="decision")
         _log_warning_of("proposal", proposal)
@@ -16211,6 +16465,9 @@ class _Worker:
     def _claim_failed(self, claim: _Claim, error: BaseException) -> None:
         if isinstance(error, WaitEnded) or self._grace_ends_at is not None:
             return
+        if isinstance(error, HubError) and error.code == "over_limit":
+            # The hub serves claims again once the swarm has shrunk.
+            self._has_reached_hub = True
         if self._has_reached_hub and isinstance(error, (HubError, Unreachable)) and _is_transient(error):
             if not claim.is_repeated:
                 _log.warning("%s cannot claim tasks (%s); retrying", self._member.agent, error)
@@ -16448,7 +16705,8 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
         Raises:
             Unreachable: The hub did not respond to the first claim.
             HubError: The hub rejected a claim, for example because the token was revoked. After its first claim, a
-                worker with a token function waits for a valid token instead.
+                worker with a token function waits for a valid token instead. While a swarm is far over its quota, a
+                worker waits too.
         """
         worker = _Worker(
             self, handler, concurrency=concurrency, lease_ms=lease_ms, until_empty=until_empty, stop=stop,
@@ -16462,6 +16720,8 @@ _LogKind = Literal["conflict", "message"]
 _TopologyKind = Literal["mesh", "star", "ring", "hierarchical", "adaptive"]
 # The fields of a swarm's status that are settings.
 _SETTINGS = ("policies", "limits", "retention", "quorum", "topology")
+# The seconds that a trim may take, in addition to the client's timeout.
+_TRIM_TIMEOUT = 600.0
 
 
 class Swarm:
@@ -16536,6 +16796,16 @@ class Swarm:
         """Skips a journal entry that cannot be read. The entry's changes are lost."""
         body = {"revision": revision, "reason": reason, "dry_run": dry_run, "even_if_intact": even_if_intact}
         return self._call("POST", "/skip", body, is_read_only=dry_run, has="revision")
+
+    def trim(self) -> TrimReport:
+        """Erases the swarm's history, and keeps its current values. Needs the admin role, and may take 10 minutes.
+
+        The report lists what can still hold old data: `kept_conflicts`, `open_proposals`, `open_questions` and
+        `ended_questions`. To erase the latter, call `Member.prune` with `questions`, and trim again.
+
+        The request is not retried if its response is lost, because a second trim would erase newer history too.
+        """
+        return self._call("POST", "/trim", timeout=self.hub.timeout + _TRIM_TIMEOUT, has="horizon")
 
     def replicas(self) -> list[ReplicaStatus]:
         """Returns the offline replicas that the journal knows."""
@@ -16717,6 +16987,13 @@ class Swarm:
             self._keep_unknown_fields(item, items)
         return items
 
+    def _question_fields(
+        self, /, on_answer: Mapping[str, _Approvable] | None = None, **fields: JSON
+    ) -> dict[str, JSON]:
+        items = None if on_answer is None else {
+            choice: self._change_items(change) for choice, change in on_answer.items()}
+        return _without_none(on_answer=items, **fields)
+
     def _keep_unknown_fields(self, write: JSON, checks: Sequence[JSON] = ()) -> None:
         """Reads the value that a typed write replaces, if the caller has passed only a base or a check for it."""
         if not isinstance(write, _TypedWrite):
@@ -16858,14 +17135,25 @@ class Hub(_StreamingClient):
         """Creates a swarm. If it exists and you pass `settings`, they replace its settings."""
         return self._call("PUT", f"/v1/swarms/{_quote(name)}", settings, key=_idempotency_key(), has="epoch")
 
-    def delete_swarm(self, name: str) -> None:
-        """Deletes a swarm with all its history."""
+    def delete_swarm(self, name: str, *, revoke_tokens: bool = False) -> SwarmDeletion | None:
+        """Deletes a swarm with all its history.
+
+        The stored tokens that name the swarm would also open a later swarm of that name. The result lists their ids in
+        `tokens`. With `revoke_tokens`, they are revoked first, and listed in `revoked_tokens`. That list can be
+        incomplete after a lost response.
+
+        Returns None if the hub has deleted the swarm without a report. Hubs up to 0.7.0 never send one.
+        """
+        query = {"revoke_tokens": _query_flag(revoke_tokens or None)}
         try:
-            self._call("DELETE", f"/v1/swarms/{_quote(name)}", key=_idempotency_key(), has="deleted")
+            deletion: SwarmDeletion = self._call(
+                "DELETE", f"/v1/swarms/{_quote(name)}", query=query, key=_idempotency_key(), has="deleted")
         except HubError as error:
             # After a restart, the hub does not remember that an earlier attempt deleted the swarm.
             if not (error._was_retried and error.code == "unknown_swarm"):
                 raise
+            return None
+        return deletion if "tokens" in deletion else None
 
     def tokens(self) -> list[Token]:
         """Returns the tokens that the caller may revoke, without their secrets. Needs the admin role."""

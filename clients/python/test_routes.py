@@ -63,6 +63,7 @@ METHODS = {
     "post prune": Member.prune,
     "get questions": Swarm.questions,
     "post questions": Member.ask_person,
+    "post questions/prune": Member.prune,
     "get questions/*": Swarm.question,
     "post questions/*/answer": Member.answer_question,
     "get questions/*/changes": Swarm.question_changes,
@@ -112,9 +113,10 @@ METHODS = {
     "post tasks/*/requeue": Member.requeue,
     "post tasks/*/unassign": Member.unassign,
     "get topology": Swarm.topology,
+    "post trim": Swarm.trim,
 }
 REASONS = {
-    "Operators use the command line for this.": ["post trim"],
+    "The tabs of a browser use it to share a stream.": ["get copies/channel"],
     "The dashboard's files and login.": [
         "get /", "get /page/*", "get /v1/session", "post /v1/session", "delete /v1/session"],
     "The dashboard's view of the runner's files.": ["get runs", "get runs/*", "get run-report"],

@@ -51,6 +51,9 @@ ann.state.transact(lambda tx: 1) + <1|"1">
 ann.state.prepare(lambda tx: tx.read("k", Note, default=Note(""))).result.<text|txt>
 ann.propose(1, on_approval=ann.state.<prepare|transact>(lambda tx: 1))
 ann.ask_person("?", on_answer={"yes": ann.state.<prepare|transact>(lambda tx: 1)})
+ann.state.transact(lambda tx: tx.increment("k", -1, min=<0|[0]>))
+ann.state.transact(lambda tx: tx.ask_person("?", <name|task>="refund"))
+swarm.trim()[<"open_questions"|"questions">]
 ann.state.batch([], checks=[<{"state_key": "k", "check": 0}|"k">])
 swarm.question_changes("q")[0].<applies|applied>
 ann.state.copy("k", <"set"|"list">)

@@ -59,6 +59,12 @@ class SharedTests(unittest.TestCase):
     def test_documents(self) -> None:
         self.check("test_documents")
 
+    def test_erasure(self) -> None:
+        self.check("test_erasure")
+
+    def test_quota(self) -> None:
+        self.check("test_quota")
+
     def test_live_texts(self) -> None:
         self.check("test_live_texts")
 

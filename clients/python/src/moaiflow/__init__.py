@@ -45,6 +45,7 @@ from ._errors import (
     LeaseLost,
     MergeConflict,
     NotTheHub,
+    OutOfBounds,
     SchemaViolation,
     StoreError,
     TaskExpired,
@@ -73,17 +74,17 @@ __all__ = [
     "AsyncSwarm", "AsyncSynchronizedCopy", "AsyncTransaction", "AsyncWork", "Batch", "Change", "CopyChange",
     "CopyStatus", "Discarded", "DocumentWrite", "Draft", "Edit", "EditOutcome", "EditRejected", "Hub", "HubError",
     "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader", "MergeConflict", "MergeRule", "Merged",
-    "NotTheHub", "PendingChange", "PolicyReport", "PreparedChange", "Reading", "RefusedEdit", "Resolution",
-    "SchemaViolation", "State", "StateReader", "StateVersion", "StoreError", "StoreReport", "Swarm", "SynchronizedCopy",
-    "TaskExpired", "TaskFailure", "TaskNotCompleted", "Transaction", "Unreachable", "UnsentEdits", "WaitEnded", "Work",
-    "Written", "ballot", "policy_for",
+    "NotTheHub", "OutOfBounds", "PendingChange", "PolicyReport", "PreparedChange", "Reading", "RefusedEdit",
+    "Resolution", "SchemaViolation", "State", "StateReader", "StateVersion", "StoreError", "StoreReport", "Swarm",
+    "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Transaction", "Unreachable", "UnsentEdits",
+    "WaitEnded", "Work", "Written", "ballot", "policy_for",
 ]
 
 # Tracebacks and pickles use the public names, as they do with the single file.
 for _class in (
     Answer, Batch, Change, CopyChange, CopyStatus, Discarded, EditRejected, HubError, InvalidDocument, Lease, LeaseLost,
-    MergeConflict, MergeRule, Merged, NotTheHub, PendingChange, PolicyReport, PreparedChange, Reading, RefusedEdit,
-    Resolution, SchemaViolation, StateVersion, StoreError, StoreReport, TaskExpired, TaskFailure, TaskNotCompleted,
-    Unreachable, UnsentEdits, WaitEnded, Written,
+    MergeConflict, MergeRule, Merged, NotTheHub, OutOfBounds, PendingChange, PolicyReport, PreparedChange, Reading,
+    RefusedEdit, Resolution, SchemaViolation, StateVersion, StoreError, StoreReport, TaskExpired, TaskFailure,
+    TaskNotCompleted, Unreachable, UnsentEdits, WaitEnded, Written,
 ):
     _class.__module__ = __name__

@@ -39,6 +39,14 @@ class PreparedChange(Generic[_Result_co]):
 
 
 @dataclass(frozen=True)
+class _TransactionChange(PreparedChange[Any]):
+    """The effect of one run of a transaction's function."""
+
+    # The field `ask` of a completion.
+    question: dict[str, JSON] | None = field(hash=False)
+
+
+@dataclass(frozen=True)
 class PendingChange:
     """The writes that wait for a vote or an answer, compared with the values that are stored now."""
 
@@ -52,7 +60,7 @@ class PendingChange:
     # Whether its author may not write a key, so that it needs the rights of the person who answers.
     needs_person: bool
     # The steps for each key. Each has a `path`, `old` and `new` unless that side is absent, and in a list or a text
-    # an `index` or a `line`.
+    # an `index` or a `line`. `id_path` is the path with the IDs of list items, and `section` is a Markdown heading.
     diffs: dict[str, list[dict[str, JSON]]] = field(hash=False)
 
     @staticmethod

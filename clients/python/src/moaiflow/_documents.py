@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import datetime
-import decimal
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, cast
 
 from ._base_values import _BaseValue
+from ._bounds import _Amount
 from ._encoding import _without_none
 from ._models import _OMITTED, JSON, Reading, Written
 from ._stored_values import _stored_write
@@ -103,9 +102,15 @@ class Edit:
         return _without_none(op="move", path=path, section=section, before=before, after=after)
 
     @staticmethod
-    def increment(path: str, by: float | decimal.Decimal | datetime.timedelta | str = 1) -> dict[str, JSON]:
-        """Adds to a number, or to a string that holds a decimal or a duration. An absent value counts as 0."""
-        return {"op": "increment", "path": path, "by": by}
+    def increment(
+        path: str, by: _Amount = 1, *, min: _Amount | None = None, max: _Amount | None = None
+    ) -> dict[str, JSON]:
+        """Adds to a number, or to a string that holds a decimal or a duration. An absent value counts as 0.
+
+        If the result would be below `min` or above `max`, the whole write raises `OutOfBounds`. The hub checks that
+        against the current value, so concurrent takers need no read and no retry.
+        """
+        return {"op": "increment", "path": path, "by": by} | _without_none(min=min, max=max)
 
     @staticmethod
     def replace_text(path: str, old: str, new: str, *, section: str | None = None) -> dict[str, JSON]:

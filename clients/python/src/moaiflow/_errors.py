@@ -10,7 +10,7 @@ from typing import Any
 
 from ._models import JSON
 from ._printable import _escape_record, _PrintableError
-from .types import Conflict, Operation, Task, Violation
+from .types import Conflict, FailedPart, Operation, Task, Violation
 
 _log = logging.getLogger("moaiflow")
 _log.addFilter(_escape_record)
@@ -33,6 +33,9 @@ class HubError(_PrintableError):
         self.detail: str = problem.get("detail", "")
         # A JSON Pointer to the invalid field.
         self.field: str | None = problem.get("field")
+        # After a failed check or bound, up to 20 of the failed parts as they are now. Each has a `state_key`, a `path`,
+        # its `value` unless it is absent, and a `base` to write from. A large part has `value_bytes` instead of both.
+        self.failed: list[FailedPart] = problem.get("failed", [])
         self.problem = problem
         # The request's method and URL.
         self.request = request
@@ -80,6 +83,20 @@ class SchemaViolation(HubError):
         self.key: str = problem.get("state_key", "")
         # Each has the `path` in the value, the schema's `rule` and a `message`.
         self.violations: list[Violation] = problem.get("violations", [])
+
+
+class OutOfBounds(HubError):
+    """An increment's result would be below its `min` or above its `max`, so nothing was written.
+
+    A transaction raises it at once for a part that it has read. `failed` then has no `base`.
+    """
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        super().__init__(status, problem, request)
+        self.key: str = problem.get("state_key", "")
+        self.path: str = problem.get("path", "")
+        # The number before the increment, as it is stored. A `Decimal` or a `timedelta` is a string.
+        self.value: JSON = problem.get("value")
 
 
 class InvalidDocument(_PrintableError, ValueError):

@@ -6,6 +6,7 @@ import marshal
 from collections.abc import Collection
 from dataclasses import dataclass
 
+from ._bounds import _Bounds
 from ._draft_edits import _after_append, _after_increment, _assign_child, _check_new_item, _plain_copy, _remove_child
 from ._field_writes import _FieldChanges
 from ._frozen import _ABSENT
@@ -41,16 +42,20 @@ class _Addition:
     op: str
     path: _Path
     operand: JSON
+    bounds: _Bounds | None = None
 
     @property
     def is_counting(self) -> bool:
         return self.op == "increment" and not self.path and type(self.operand) is int
 
-    def applied_to(self, current: JSON) -> JSON:
+    def applied_to(self, key: str, current: JSON) -> JSON:
+        if self.bounds:
+            return self.bounds.after_increment(key, _format_path(self.path), current, self.operand)
         return (_after_append if self.op == "append" else _after_increment)(current, self.operand)
 
     def as_edit(self) -> dict[str, JSON]:
-        return {"op": self.op, "path": _format_path(self.path), "value" if self.op == "append" else "by": self.operand}
+        edit = {"op": self.op, "path": _format_path(self.path), "value" if self.op == "append" else "by": self.operand}
+        return edit | self.bounds.fields if self.bounds else edit
 
 
 @dataclass(frozen=True)
@@ -87,7 +92,10 @@ class _KeyDraft:
         return path if widened is None and part is None else widened
 
     def open(self, path: _Path, value: JSON, check: JSON) -> None:
-        """Takes a stored part, and repeats in it what the function has changed there."""
+        """Takes a stored part, and repeats in it what the function has changed there.
+
+        If an addition does not apply, the part stays closed, so the commit still has that addition and its bounds.
+        """
         if self._part_around(path) is not None:
             return
         is_absent = value is _ABSENT
@@ -209,7 +217,8 @@ class _KeyDraft:
         return {"delete": True} if value is _ABSENT else {"merge": value}
 
     def _partial_write(self, changed: dict[_Path, JSON]) -> dict[str, JSON]:
-        if not changed and all(each.is_counting for each in self._unchecked):
+        # Only an edit can have bounds.
+        if not changed and all(each.is_counting and not each.bounds for each in self._unchecked):
             ops = [{"op": "increment", "by": each.operand} for each in self._unchecked]
             return {"ops": ops} if ops else {}
         edits = [self._edit_of(path, value) for path, value in changed.items()]
@@ -263,7 +272,7 @@ class _KeyDraft:
     def _apply(self, part: _OpenedPart, addition: _Addition) -> None:
         current = part.value_at(addition.path)
         is_json = current is _ABSENT or isinstance(current, (dict, list))
-        value = addition.applied_to(current if is_json else _plain_copy(current))
+        value = addition.applied_to(self._key, current if is_json else _plain_copy(current))
         self._keep_placeholders_around(addition.path)
         self._store(part, addition.path, value)
         if current is _ABSENT and part.seen is None and addition.is_counting:

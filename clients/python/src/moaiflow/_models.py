@@ -75,7 +75,7 @@ class Written:
     revision: int
     version: int
     cursor: str
-    # None if the key is absent.
+    # None if the key is absent, and after an increment with bounds.
     reading: Reading | None
     overwrote: list[Overwritten]
 

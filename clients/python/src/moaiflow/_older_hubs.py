@@ -17,6 +17,7 @@ _AUTOMATIC_FIELDS = {
     "same_change": "two equal additions to a Decimal or a timedelta can count once",
     "scope": "locks do not exclude the same agent's other handlers",
     "separate_files": "one worker can run tasks with the same files at once",
+    "task": "questions and proposals do not record their handler's task",
     "trace_context": "traces do not reach the handlers",
 }
 # The query parameters and the fields of a write that came with documents.
@@ -36,6 +37,8 @@ def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | 
         _warn_of_older_hub(name)
         return reduced
     if name not in _AUTOMATIC_FIELDS or "no such field" not in error.detail:
+        return None
+    if name == "task" and not isinstance(body.get(name), _AutomaticOption):
         return None
     _warn_of_older_hub(name)
 

@@ -14,7 +14,7 @@ import zlib
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from ._errors import HubError, LeaseLost, MergeConflict, NotTheHub, SchemaViolation, TaskExpired
+from ._errors import HubError, LeaseLost, MergeConflict, NotTheHub, OutOfBounds, SchemaViolation, TaskExpired
 from ._models import JSON, _Event
 from ._retry import _AttemptFailed, _excerpt
 
@@ -176,6 +176,8 @@ def _error_class(problem: dict[str, JSON]) -> type[HubError]:
         return MergeConflict
     if problem["code"] == "schema_violation":
         return SchemaViolation
+    if problem["code"] == "out_of_bounds":
+        return OutOfBounds
     return LeaseLost if problem["code"] == "lease_lost" else HubError
 
 

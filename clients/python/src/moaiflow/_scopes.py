@@ -57,6 +57,11 @@ class _Scope:
     def elements(self) -> tuple[str, ...]:
         return self.handler + self.blocks
 
+    @property
+    def task(self) -> str | None:
+        """The id of the handler's task. A token starts with it."""
+        return self.handler[-1].partition(".")[0] if self.handler else None
+
     def for_handler(self, token: str) -> _Scope:
         return _Scope(handler=(*self.blocks[:_MAX_SCOPE_DEPTH - 1], token))
 

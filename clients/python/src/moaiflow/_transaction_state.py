@@ -36,8 +36,11 @@ class _ReadRequest:
 class _TransactionState:
     """All accepted reads have the values that the swarm had at one revision."""
 
-    def __init__(self, calls: _CallLog) -> None:
+    def __init__(self, calls: _CallLog, *, completes_task: bool) -> None:
         self._calls = calls
+        self._completes_task = completes_task
+        # The field `ask` of the completion.
+        self.question: dict[str, JSON] | None = None
         self._drafts: dict[str, _KeyDraft] = {}
         self._reads = 0
         self._epoch = ""
@@ -59,6 +62,16 @@ class _TransactionState:
         if key not in self._drafts:
             self._drafts[key] = _KeyDraft(key)
         return self._drafts[key]
+
+    def ask(self, question: dict[str, JSON]) -> None:
+        self.check_usable()
+        if not self._completes_task:
+            raise RuntimeError(
+                "only a transaction that completes a task can ask a question; return the function from a worker's "
+                "handler, or pass it to complete")
+        if self.question is not None:
+            raise RuntimeError("a transaction can ask only one question")
+        self.question = question
 
     @property
     def checks(self) -> list[dict[str, JSON]]:

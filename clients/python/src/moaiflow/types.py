@@ -105,6 +105,7 @@ class _CompletionBase(TypedDict):
 
 
 class Completion(_CompletionBase, total=False):
+    ask: dict[str, Any]
     checks: list[dict[str, Any]]
     messages: list[NewMessage]
     result: Any
@@ -179,6 +180,17 @@ class Conflict(_ConflictBase, total=False):
     state_key: str
     stored: Any
     written: Any
+
+
+class _FailedPartBase(TypedDict):
+    path: str
+    state_key: str
+
+
+class FailedPart(_FailedPartBase, total=False):
+    base: str
+    value: Any
+    value_bytes: int
 
 
 class Violation(TypedDict):
@@ -456,6 +468,20 @@ class TaskLease(TypedDict):
     token: str
 
 
+class _TaskQuestionBase(TypedDict):
+    asked_at: str
+    id: str
+    name: str
+    state: Literal["open", "answered", "expired", "withdrawn"]
+
+
+class TaskQuestion(_TaskQuestionBase, total=False):
+    answer: str
+    answered_by: str
+    applied: bool
+    ended_at: str
+
+
 class _TaskBase(TypedDict):
     agent_id: str
     attempt: int
@@ -485,6 +511,7 @@ class Task(_TaskBase, total=False):
     notes: list[Note]
     number: int
     plan: str
+    questions: list[TaskQuestion]
     ready_at: str
     result: Any
     retry_at: str
@@ -551,6 +578,7 @@ class CompletionError(_CompletionErrorBase, total=False):
     current: int
     decision: str
     expired: bool
+    failed: list[FailedPart]
     field: str
     head: int
     held: str
@@ -579,6 +607,7 @@ class CompletionError(_CompletionErrorBase, total=False):
     to: str
     token: str
     until: str | None
+    value: Any
     violations: list[Violation]
     what: str
     why: str
@@ -677,9 +706,12 @@ class Question(_QuestionBase, total=False):
     choices: list[str]
     default: str
     ended_at: str
+    name: str
     person: str
     reason: str
     role: str
+    task: str
+    task_cancelled: bool
     warning: str
 
 
@@ -730,6 +762,8 @@ class Proposal(_ProposalBase, total=False):
     options: list[str]
     participation: str | list[int]
     reason: str
+    task: str
+    task_cancelled: bool
     threshold: str | list[int]
     warning: str
     winner: str
@@ -767,6 +801,8 @@ class ProposalSummary(_ProposalSummaryBase, total=False):
     options: list[str]
     participation: str | list[int]
     reason: str
+    task: str
+    task_cancelled: bool
     threshold: str | list[int]
     winner: str
 
@@ -916,6 +952,7 @@ class _LogEntryBase(TypedDict):
 class LogEntry(_LogEntryBase, total=False):
     agent: dict[str, Any]
     approved_writes: list[dict[str, Any]]
+    ask: dict[str, Any]
     changes: list[Any]
     checks: list[dict[str, Any]]
     consensus: dict[str, Any]
@@ -983,6 +1020,25 @@ class SwarmStatus(_SwarmStatusBase, total=False):
     hubs: list[dict[str, Any]]
     retention: Retention
     topology: dict[str, Any]
+
+
+class SwarmDeletion(TypedDict):
+    deleted: bool
+    revoked_tokens: list[str]
+    tokens: list[str]
+
+
+class _TrimReportBase(TypedDict):
+    entries: int
+    horizon: int
+    kept_conflicts: list[dict[str, Any]]
+    open_proposals: list[str]
+    open_questions: list[str]
+    swarm: str
+
+
+class TrimReport(_TrimReportBase, total=False):
+    ended_questions: list[str]
 
 
 class _TokenBase(TypedDict):

@@ -6,8 +6,10 @@ from typing import TYPE_CHECKING, Any
 
 from .._encoding import _idempotency_key, _quote
 from .._errors import HubError, WaitEnded
-from .._models import JSON
+from .._models import JSON, _TaskRef
+from .._numeric_strings import _AutomaticOption
 from .._older_hubs import _for_older_hub
+from .._scopes import _Scope
 from .._waits import _EXIT_TIMEOUT, _Waits
 
 if TYPE_CHECKING:
@@ -24,6 +26,13 @@ class _AsyncAgent:
     @property
     def _agent_path(self) -> str:
         return f"/agents/{_quote(self.agent)}"
+
+    @staticmethod
+    def _task_field(task: _TaskRef | None, *, is_required: bool = False) -> dict[str, JSON]:
+        """Names `task`, or else the running handler's task. An older hub gets the latter only if it `is_required`."""
+        if task is None and (handled := _Scope.current().task):
+            return {"task": handled if is_required else _AutomaticOption(handled)}
+        return {} if task is None else {"task": str(task)}
 
     async def _post(
         self, path: str, fields: dict[str, JSON], id: str | None = None, *, has: str | None, **options: Any

@@ -7,7 +7,7 @@ from collections.abc import AsyncGenerator, Mapping
 
 from .._changes import _Approvable, _log_warning_of
 from .._encoding import _quote, _without_none
-from .._models import JSON
+from .._models import JSON, _TaskRef
 from .._older_hubs import _needing_transactions
 from .._waits import _LongPoll, _Waits
 from ..types import Message, Question
@@ -97,18 +97,24 @@ class _AsyncMail(_AsyncAgent):
         self, question: str, *, choices: list[str] | None = None, default: str | None = None,
         person: str | None = None, role: str | None = None, timeout_ms: int | None = None,
         on_answer: Mapping[str, _Approvable] | None = None, wait_ms: int = 0, id: str | None = None,
+        name: str | None = None, task: _TaskRef | None = None,
     ) -> Question:
         """Asks a person, waits up to `wait_ms` for the `answer`, and returns the question.
 
         Without `choices`, any answer is allowed. `default` applies if there is no answer within `timeout_ms`, which
         defaults to one day. `on_answer` maps a choice to what is applied atomically with that answer: a change from
         `AsyncState.prepare`, or a list of writes and checks as in `AsyncState.batch`.
+
+        The question records its `task`. In a worker's handler, the default is the handler's task. Pass it yourself in a
+        `working` block, and in a thread that the handler has started.
+
+        `name` makes the question unique within its task, which this agent must hold. A later attempt that asks under
+        that name gets the first question or its outcome, whatever its own text and change are. Cancelling the task
+        withdraws the question. Without a name, a retried task asks again. See also `AsyncTransaction.ask_person`.
         """
-        items = None if on_answer is None else {
-            choice: await self.swarm._change_items(change) for choice, change in on_answer.items()}
-        fields = _without_none(
+        fields = self._task_field(task, is_required=name is not None) | await self.swarm._question_fields(
             question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
-            on_answer=items)
+            on_answer=on_answer, name=name)
         with _needing_transactions():
             asked: Question = await self._post("/questions", fields, id, has="state")
         _log_warning_of("question", asked)

@@ -104,7 +104,8 @@ class AsyncMember(_AsyncPresence, _AsyncTasks, _AsyncLocks, _AsyncMail, _AsyncVo
         Raises:
             Unreachable: The hub did not respond to the first claim.
             HubError: The hub rejected a claim, for example because the token was revoked. After its first claim, a
-                worker with a token function waits for a valid token instead.
+                worker with a token function waits for a valid token instead. While a swarm is far over its quota, a
+                worker waits too.
         """
         worker = _AsyncWorker(
             self, handler, concurrency=concurrency, lease_ms=lease_ms, until_empty=until_empty, stop=stop,

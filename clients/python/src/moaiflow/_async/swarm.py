@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import datetime
-from collections.abc import AsyncGenerator, Callable, Sequence
+from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, cast
 
 from .._changes import PendingChange, PreparedChange, _Approvable, _Check, _sendable_check
@@ -35,6 +35,7 @@ from ..types import (
     TaskState,
     TaskSummary,
     Topology,
+    TrimReport,
 )
 from .client import _PAGE_SIZE
 from .member import AsyncMember
@@ -48,6 +49,8 @@ _LogKind = Literal["conflict", "message"]
 _TopologyKind = Literal["mesh", "star", "ring", "hierarchical", "adaptive"]
 # The fields of a swarm's status that are settings.
 _SETTINGS = ("policies", "limits", "retention", "quorum", "topology")
+# The seconds that a trim may take, in addition to the client's timeout.
+_TRIM_TIMEOUT = 600.0
 
 
 class AsyncSwarm:
@@ -122,6 +125,16 @@ class AsyncSwarm:
         """Skips a journal entry that cannot be read. The entry's changes are lost."""
         body = {"revision": revision, "reason": reason, "dry_run": dry_run, "even_if_intact": even_if_intact}
         return await self._call("POST", "/skip", body, is_read_only=dry_run, has="revision")
+
+    async def trim(self) -> TrimReport:
+        """Erases the swarm's history, and keeps its current values. Needs the admin role, and may take 10 minutes.
+
+        The report lists what can still hold old data: `kept_conflicts`, `open_proposals`, `open_questions` and
+        `ended_questions`. To erase the latter, call `AsyncMember.prune` with `questions`, and trim again.
+
+        The request is not retried if its response is lost, because a second trim would erase newer history too.
+        """
+        return await self._call("POST", "/trim", timeout=self.hub.timeout + _TRIM_TIMEOUT, has="horizon")
 
     async def replicas(self) -> list[ReplicaStatus]:
         """Returns the offline replicas that the journal knows."""
@@ -302,6 +315,13 @@ class AsyncSwarm:
         for item in items:
             await self._keep_unknown_fields(item, items)
         return items
+
+    async def _question_fields(
+        self, /, on_answer: Mapping[str, _Approvable] | None = None, **fields: JSON
+    ) -> dict[str, JSON]:
+        items = None if on_answer is None else {
+            choice: await self._change_items(change) for choice, change in on_answer.items()}
+        return _without_none(on_answer=items, **fields)
 
     async def _keep_unknown_fields(self, write: JSON, checks: Sequence[JSON] = ()) -> None:
         """Reads the value that a typed write replaces, if the caller has passed only a base or a check for it."""

@@ -9,7 +9,7 @@ from typing import Literal
 
 from .._changes import _Approvable, _log_warning_of
 from .._encoding import _quote, _without_none, ballot
-from .._models import JSON
+from .._models import JSON, _TaskRef
 from .._older_hubs import _needing_transactions
 from ..types import Proposal, ProposalSubject, Strategy, Tally, Vote
 from .agent import _AsyncAgent
@@ -26,7 +26,7 @@ class _AsyncVotes(_AsyncAgent):
         threshold: _Threshold | None = None, participation: _Threshold | None = None,
         electorate: list[str] | None = None, timeout_ms: int | None = None, about: ProposalSubject | None = None,
         on_approval: _Approvable | None = None, fallback: Strategy | None = None, id: str | None = None,
-        options: list[str] | None = None, late_voters: bool = False,
+        options: list[str] | None = None, late_voters: bool = False, task: _TaskRef | None = None,
     ) -> Proposal:
         """Opens a proposal and returns it. Agents vote on it by its `id`.
 
@@ -43,12 +43,13 @@ class _AsyncVotes(_AsyncAgent):
             options: 2 to 16 named alternatives. The proposal is approved if one option alone reaches the threshold, and
                 `winner` then names it.
             late_voters: Also lets agents vote that register after the proposal has opened.
+            task: The task that the proposal belongs to. In a worker's handler, the default is the handler's task.
         """
         items = None if on_approval is None else await self.swarm._change_items(on_approval)
         fields = _without_none(
             algorithm=algorithm, f=f, threshold=threshold, participation=participation, electorate=electorate,
             timeout_ms=timeout_ms, about=about, on_approval=items, fallback=fallback, options=options,
-            late_voters=late_voters or None)
+            late_voters=late_voters or None) | self._task_field(task)
         with _needing_transactions():
             proposal: Proposal = await self._post("/proposals", fields | {"body": body}, id, has="decision")
         _log_warning_of("proposal", proposal)

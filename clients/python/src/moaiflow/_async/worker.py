@@ -260,6 +260,9 @@ class _AsyncWorker:
     def _claim_failed(self, claim: _Claim, error: BaseException) -> None:
         if isinstance(error, WaitEnded) or self._grace_ends_at is not None:
             return
+        if isinstance(error, HubError) and error.code == "over_limit":
+            # The hub serves claims again once the swarm has shrunk.
+            self._has_reached_hub = True
         if self._has_reached_hub and isinstance(error, (HubError, Unreachable)) and _is_transient(error):
             if not claim.is_repeated:
                 _log.warning("%s cannot claim tasks (%s); retrying", self._member.agent, error)

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import IO, overload
 
 from .._documents import _SameChange, _Side, _unless_omitted
-from .._encoding import _idempotency_key, _quote, _without_none
+from .._encoding import _idempotency_key, _query_flag, _quote, _without_none
 from .._errors import HubError, Unreachable
 from .._folder import _FolderHub
 from .._merge_rules import _Format
@@ -20,7 +20,17 @@ from .._retry import _AttemptFailed
 from .._stored_values import _stored_write
 from .._token_source import _TokenSource
 from .._versions import Resolution, StateVersion, _version_fields
-from ..types import CreatedToken, MergeOutcome, ResolvedVersion, Role, Settings, Strategy, SwarmStatus, Token
+from ..types import (
+    CreatedToken,
+    MergeOutcome,
+    ResolvedVersion,
+    Role,
+    Settings,
+    Strategy,
+    SwarmDeletion,
+    SwarmStatus,
+    Token,
+)
 from .concurrency import _Runtime, _TokenFunction
 from .copy_registry import _CopyRegistry
 from .credentials import _credential_from
@@ -96,14 +106,25 @@ class Hub(_StreamingClient):
         """Creates a swarm. If it exists and you pass `settings`, they replace its settings."""
         return self._call("PUT", f"/v1/swarms/{_quote(name)}", settings, key=_idempotency_key(), has="epoch")
 
-    def delete_swarm(self, name: str) -> None:
-        """Deletes a swarm with all its history."""
+    def delete_swarm(self, name: str, *, revoke_tokens: bool = False) -> SwarmDeletion | None:
+        """Deletes a swarm with all its history.
+
+        The stored tokens that name the swarm would also open a later swarm of that name. The result lists their ids in
+        `tokens`. With `revoke_tokens`, they are revoked first, and listed in `revoked_tokens`. That list can be
+        incomplete after a lost response.
+
+        Returns None if the hub has deleted the swarm without a report. Hubs up to 0.7.0 never send one.
+        """
+        query = {"revoke_tokens": _query_flag(revoke_tokens or None)}
         try:
-            self._call("DELETE", f"/v1/swarms/{_quote(name)}", key=_idempotency_key(), has="deleted")
+            deletion: SwarmDeletion = self._call(
+                "DELETE", f"/v1/swarms/{_quote(name)}", query=query, key=_idempotency_key(), has="deleted")
         except HubError as error:
             # After a restart, the hub does not remember that an earlier attempt deleted the swarm.
             if not (error._was_retried and error.code == "unknown_swarm"):
                 raise
+            return None
+        return deletion if "tokens" in deletion else None
 
     def tokens(self) -> list[Token]:
         """Returns the tokens that the caller may revoke, without their secrets. Needs the admin role."""

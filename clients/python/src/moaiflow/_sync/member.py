@@ -105,7 +105,8 @@ class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
         Raises:
             Unreachable: The hub did not respond to the first claim.
             HubError: The hub rejected a claim, for example because the token was revoked. After its first claim, a
-                worker with a token function waits for a valid token instead.
+                worker with a token function waits for a valid token instead. While a swarm is far over its quota, a
+                worker waits too.
         """
         worker = _Worker(
             self, handler, concurrency=concurrency, lease_ms=lease_ms, until_empty=until_empty, stop=stop,

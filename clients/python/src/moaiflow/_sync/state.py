@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Literal, cast, overload
 
 from .._changes import PreparedChange, _Check
 from .._copy_status import StoreReport
+from .._documents import Edit
 from .._drafts import _Sealer, _Value
 from .._encoding import _encode_json, _idempotency_key, _quote, _without_none
 from .._errors import HubError
@@ -289,9 +290,21 @@ class State(StateReader, _DocumentWriter):
         # The hub accepts a reading's revision as a base if it knows who has read the value.
         self._read_headers = {"Moai-Reader": _quote(agent)}
 
-    def increment(self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None) -> Written:
-        """Adds to a counter."""
-        return self.perform(key, [{"op": "increment", "by": by}], lease=lease, id=id)
+    def increment(
+        self, key: str, by: int = 1, *, lease: str | None = None, id: str | None = None, min: int | None = None,
+        max: int | None = None,
+    ) -> Written:
+        """Adds to a counter.
+
+        If the result would be below `min` or above `max`, it raises `OutOfBounds`. With a bound, the hub does not
+        return the new value, so `reading` is None. For a decimal or a part of a document, use `Edit.increment`.
+        """
+        if min is None and max is None:
+            return self.perform(key, [{"op": "increment", "by": by}], lease=lease, id=id)
+        if isinstance(by, bool) or not isinstance(by, int):
+            raise TypeError(f"a counter takes only integers, not {by!r}; use edit with Edit.increment")
+        merged = self.edit(key, Edit.increment("", by, min=min, max=max), lease=lease, id=id)
+        return Written(merged.key, merged.revision, merged.version, merged.cursor, None, [])
 
     def add(self, key: str, element: JSON, *, lease: str | None = None, id: str | None = None) -> Written:
         """Adds an element to a set."""
@@ -375,7 +388,8 @@ class State(StateReader, _DocumentWriter):
 
         `checks` are the readings that the writes rely on. If one of those values has changed, nothing is written, and
         the call raises `HubError` with the code `check_failed`. That uses up the `id`. For a key that must be absent,
-        pass {"state_key": key, "check": 0}. `transact` builds the checks for you.
+        pass {"state_key": key, "check": 0}. `transact` builds the checks for you. The error's `failed` has the current
+        values, each with a `base` for the next check.
         """
         body = _without_none(agent_id=self.agent, lease=lease) | self._swarm._change_fields(writes, checks)
         with _needing_documents(writes), _needing_transactions():
@@ -394,6 +408,7 @@ class State(StateReader, _DocumentWriter):
 
         Raises:
             HubError: With the code `check_failed`, all `attempts` were outdated, and nothing was written.
+            OutOfBounds: An increment would leave its bounds. Nothing was written, and the function does not run again.
             Unreachable: The commit may or may not have been applied. Read the keys before you repeat the call.
         """
         def send(writes: Sequence[JSON], checks: Sequence[JSON]) -> None:

@@ -11,7 +11,7 @@ from collections.abc import Generator, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._changes import PreparedChange, _Check, _is_transaction_function
+from .._changes import _Check, _is_transaction_function, _TransactionChange
 from .._encoding import _idempotency_key, _task_path, _timestamp, _with_timestamps, _without_none
 from .._errors import LeaseLost
 from .._models import JSON, Lease, _clocks, _TaskRef
@@ -173,7 +173,7 @@ class _Tasks(_Agent):
         return value is the result. It runs up to `attempts` times, so do the task's slow work before this call.
 
         A repeated call with the same token has no further effect, so it is safe after `Unreachable`. After a
-        `MergeConflict` or a failed check, you still hold the task.
+        `MergeConflict`, `OutOfBounds` or a failed check, you still hold the task.
         """
         if _is_transaction_function(result):
             if writes or checks or id:
@@ -192,12 +192,15 @@ class _Tasks(_Agent):
         function. Items succeed or fail independently. A failed item's outcome has an `error` with a `code`, such as
         `lease_lost`. A malformed item raises `HubError`, and then no task is completed. The call is safe to repeat. It
         needs a hub of version 0.3.0 or later.
+
+        An item's `ask` is a dict with the arguments of `Transaction.ask_person`.
         """
         if not completions:
             return []
         items = [
             _without_none(**{**completion, "checks": None})
             | self.swarm._change_fields(completion.get("writes"), completion.get("checks"))
+            | ({"ask": self.swarm._question_fields(**completion["ask"])} if completion.get("ask") else {})
             for completion in completions]
         with (
             _needing_documents(write for item in items for write in item.get("writes", ())), _needing_transactions(),
@@ -241,27 +244,37 @@ class _Tasks(_Agent):
         return self._post(f"{_task_path(task)}/notes", {"text": text}, id, has="state")
 
     def prune(
-        self, ended_by: str | datetime.datetime, *, dead: bool = False, dry_run: bool = False, id: str | None = None
+        self, ended_by: str | datetime.datetime, *, dead: bool = False, dry_run: bool = False, id: str | None = None,
+        questions: bool = False,
     ) -> int:
         """Removes the completed and cancelled tasks that ended by a time, and returns their number.
 
         With `dead`, it removes dead tasks too. It keeps the tasks of unfinished plans and the dependencies of
         unfinished tasks. `dry_run` only counts. Needs the admin role.
+
+        With `questions`, it also removes the questions that ended by that time, and adds their number to the result.
+        Their text stays in the history until `Swarm.trim`.
         """
-        fields = _without_none(ended_by=_timestamp(ended_by), dry_run=dry_run, dead=dead or None)
-        response = self._post("/prune", fields, id, has="tasks")
-        return int(response["tasks"])
+        fields = _without_none(ended_by=_timestamp(ended_by), dry_run=dry_run)
+        count = 0
+        if questions:
+            # This comes first, so that a hub without the route removes nothing.
+            response = self._post("/questions/prune", fields, id and f"questions/{id}", has="questions")
+            count = int(response["questions"])
+        response = self._post("/prune", fields | _without_none(dead=dead or None), id, has="tasks")
+        return count + int(response["tasks"])
 
     def _complete_with(
         self, token: str, function: Callable[[Transaction], Any], *, messages: Sequence[NewMessage] | None = None,
         attempts: int = _DEFAULT_ATTEMPTS, patience: float | None = None,
     ) -> TaskOutcome:
-        def commit(change: PreparedChange[JSON]) -> TaskOutcome:
+        def commit(change: _TransactionChange) -> TaskOutcome:
             fields = _without_none(
-                result=change.result, writes=change.writes or None, checks=change.checks or None, messages=messages)
+                result=change.result, writes=change.writes or None, checks=change.checks or None, messages=messages,
+                ask=change.question)
             return self._send_completion(token, fields, None, patience=patience)
 
-        return _run_transaction(self.swarm, function, commit, attempts, patience)
+        return _run_transaction(self.swarm, function, commit, attempts, patience, completes_task=True)
 
     def _send_completion(self, token: str, fields: dict[str, JSON], id: str | None, **limits: Any) -> TaskOutcome:
         with _completing([token]) as completed:

@@ -3,16 +3,15 @@
 
 from __future__ import annotations
 
-import datetime
-import decimal
 import inspect
 import time
 import weakref
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
 
+from .._bounds import _Amount, _Bounds, _plain_amount
 from .._call_log import _CallKind, _RunPhase, _unfinished_error
-from .._changes import PreparedChange
+from .._changes import _Approvable, _TransactionChange
 from .._draft_edits import _plain_copy
 from .._drafts import _Value
 from .._encoding import _quote
@@ -60,11 +59,11 @@ class Transaction:
     fails the transaction. An abandoned read fails nothing.
     """
 
-    def __init__(self, swarm: Swarm, patience: float | None) -> None:
+    def __init__(self, swarm: Swarm, patience: float | None, *, completes_task: bool) -> None:
         self._swarm = swarm
         self._patience = patience
         self._calls = _Calls()
-        self._state = _TransactionState(self._calls.log)
+        self._state = _TransactionState(self._calls.log, completes_task=completes_task)
 
     @overload
     def read(self, key: str, type: None = None, *, path: str = ..., default: JSON = ...) -> JSON: ...
@@ -179,13 +178,36 @@ class Transaction:
 
     @_Calls.tracked(_CallKind.WRITE)
     def increment(
-        self, key: str, by: float | decimal.Decimal | datetime.timedelta | str = 1, *, path: str = ""
+        self, key: str, by: _Amount = 1, *, path: str = "", min: _Amount | None = None, max: _Amount | None = None
     ) -> None:
-        """Adds to a counter, or to the number at `path`. It checks nothing unless you also open the part."""
-        amount = _plain_copy(by)
-        if isinstance(amount, bool) or not isinstance(amount, (int, float, str)):
-            raise TypeError(f"by must be a number, a Decimal or a timedelta, not {by!r}")
-        self._state.draft(key).add(_Addition("increment", _parse_path(path), amount))
+        """Adds to a counter, or to the number at `path`. It checks nothing unless you also open the part.
+
+        If the result would be below `min` or above `max`, the commit raises `OutOfBounds` and writes nothing. Other
+        agents' increments do not repeat the function. If you open the part, this call or the later one raises instead.
+        """
+        addition = _Addition("increment", _parse_path(path), _plain_amount("by", by), _Bounds.between(min, max))
+        self._state.draft(key).add(addition)
+
+    @_Calls.tracked(_CallKind.WRITE)
+    def ask_person(
+        self, question: str, *, choices: list[str] | None = None, default: str | None = None,
+        person: str | None = None, role: str | None = None, timeout_ms: int | None = None,
+        on_answer: Mapping[str, _Approvable] | None = None, name: str | None = None,
+    ) -> None:
+        """Asks a person in the commit that completes the task, so that a retried task never asks twice.
+
+        The arguments are those of `Member.ask_person`. With a `name`, the task's `questions` has the id and the
+        outcome. Call `State.prepare` for `on_answer` within the function, so that each run has a current change.
+        That change must not rely on a part that this transaction changes.
+
+        Raises:
+            RuntimeError: The transaction does not complete a task, or has already asked a question.
+        """
+        with self._calls.unlocked():
+            fields = self._swarm._question_fields(
+                question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
+                on_answer=on_answer, name=name)
+        self._state.ask(_plain_copy(fields))
 
     def _open(self, key: str, path: _Path) -> _KeyDraft:
         """The loop repeats only to confirm the earlier reads, or after a concurrent read of the same function."""
@@ -241,10 +263,11 @@ def _as_result(value: JSON, model: _ModelType | None, default: JSON) -> JSON:
 
 
 def _run_once(
-    swarm: Swarm, function: Callable[[Transaction], JSON], patience: float | None
-) -> PreparedChange[JSON] | HubError:
+    swarm: Swarm, function: Callable[[Transaction], JSON], patience: float | None, *,
+    completes_task: bool,
+) -> _TransactionChange | HubError:
     """Returns the failed check if a read was stale, even if the function has caught that error."""
-    tx = Transaction(swarm, patience)
+    tx = Transaction(swarm, patience, completes_task=completes_task)
     state, calls, reference = tx._state, tx._calls, weakref.ref(tx)
     try:
         result = function(tx)
@@ -254,7 +277,7 @@ def _run_once(
         with calls.lock:
             state.check_usable()
             calls.log.phase = _RunPhase.RETURNED
-            change = PreparedChange(cast(list[Write], state.finish()), state.checks, result)
+            change = _TransactionChange(cast(list[Write], state.finish()), state.checks, result, state.question)
             if calls.quiet_pauses(is_shared=reference() is not None, has_drafts=state.has_drafts):
                 state.watch_drafts()
         _wait_for_late_calls(swarm, calls, reference, state.has_drafts)
@@ -301,7 +324,8 @@ def _wait_for_late_calls(
 
 def _run_transaction(
     swarm: Swarm, function: Callable[[Transaction], Any],
-    commit: Callable[[PreparedChange[JSON]], _Returned], attempts: int, patience: float | None = None,
+    commit: Callable[[_TransactionChange], _Returned], attempts: int, patience: float | None = None, *,
+    completes_task: bool = False,
 ) -> _Returned:
     """`commit` must use a new idempotency key for each call, because a failed check uses up its key."""
     if not callable(function):
@@ -311,7 +335,7 @@ def _run_transaction(
     call = _Executor.adapt(function)
     pauses = _conflict_pauses()
     for attempt in range(1, attempts + 1):
-        outcome = _run_once(swarm, call, patience)
+        outcome = _run_once(swarm, call, patience, completes_task=completes_task)
         if isinstance(outcome, HubError):
             failure = outcome
         else:

@@ -1,0 +1,66 @@
+"""Questions and proposals that belong to a task. Tests/Scenarios has the behaviour that all clients share."""
+
+from decimal import Decimal
+
+from impostor import answer
+from moaiflow import DocumentWrite, Edit, HubError, Lease, Transaction
+from relay import Relay, rejecting
+from test_transactions import TransactionTests
+
+REFUND = {"yes": [DocumentWrite.edit("till", Edit.increment("/sum", Decimal("-2.50"), min=Decimal(0)))]}
+
+
+class TaskQuestionTests(TransactionTests):
+    def test_each_handler_records_its_own_task_and_only_in_its_swarm(self) -> None:
+        self.swarm.hub.create_swarm("other")
+        elsewhere = self.swarm.hub.swarm("other").join("alice")
+        self.bob.register()
+
+        def handle(_lease: Lease) -> list[object]:
+            with self.alice.locked(names=["desk"], wait_ms=60_000):
+                made = self.alice.ask_person("Go?"), self.alice.propose("Go", electorate=["bob"])
+            return [each.get("task") for each in (*made, elsewhere.ask_person("Go?"))]
+
+        tasks = self.alice.add_plan([{"payload": number} for number in range(4)])
+        self.alice.work(handle, concurrency=2, until_empty=True)
+        self.assertEqual([self.swarm.result(task) for task in tasks], [[task, task, None] for task in tasks])
+        self.assertNotIn("task", self.alice.ask_person("Go?"))
+
+    def test_a_cancellation_withdraws_a_named_question_and_marks_the_others(self) -> None:
+        task = self.alice.add_task(1, lease_ms=60_000)
+        self.assertRaisesRegex(HubError, "give the task", self.alice.ask_person, "Refund?", name="refund")
+        self.assertRaises(HubError, self.bob.ask_person, "Refund?", name="refund", task=task["id"])
+        self.alice.ask_person("Refund?", name="refund", task=task["number"])
+        self.alice.ask_person("Go?", task=task["id"])
+        self.alice.cancel(task["id"])
+        self.assertEqual(
+            [(question["state"], question["task_cancelled"]) for question in self.swarm.questions()],
+            [("withdrawn", True), ("open", True)])
+
+    def test_an_older_hub_gets_no_task_unless_the_question_needs_it(self) -> None:
+        unknown = answer(422, {"code": "invalid", "field": "/task", "detail": "there is no such field here"})
+        alice = self.behind(Relay(self, self.hub.port, rejecting("task", unknown)))
+        self.bob.register()
+
+        def handle(lease: Lease) -> list[str]:
+            self.assertRaisesRegex(HubError, "/task", alice.ask_person, "Refund?", name="refund")
+            self.assertRaisesRegex(HubError, "/task", alice.ask_person, "Refund?", task=lease.id)
+            return [alice.ask_person("Go?")["question"], alice.propose("Go", electorate=["bob"])["body"]]
+
+        task = alice.add_task(1, max_attempts=1)
+        alice.work(handle, until_empty=True)
+        self.assertEqual(self.swarm.result(task["id"]), ["Go?", "Go"])
+
+    def test_a_completion_asks_with_typed_writes(self) -> None:
+        def ask(tx: Transaction) -> None:
+            tx.ask_person("Refund?", choices=["yes", "no"], on_answer=REFUND, name="refund")
+
+        self.store(till={"sum": Decimal("4.00")})
+        self.alice.add_plan([{"payload": 1}, {"payload": 2}])
+        leases = self.alice.claim(2)
+        self.alice.complete(leases[0].token, ask)
+        question = {"question": "Refund?", "choices": ["yes", "no"], "on_answer": REFUND, "name": "refund"}
+        self.alice.complete_many([{"token": leases[1].token, "ask": question}])
+        ids = [self.swarm.task(lease.id)["questions"][0]["id"] for lease in leases]
+        self.assertEqual([self.swarm.join("pat").answer_question(id, "yes")["applied"] for id in ids], [True, False])
+        self.assertEqual(self.stored(), {"till": {"sum": "1.50"}})
