@@ -13895,8 +13895,12 @@ class _TransactionCall:
         return f"tx.{self.method}({self.key!r})"
 
 
+class _LateChange(Exception):
+    """A write would have an effect, but the function has already returned."""
+
+
 class _CallLog:
-    """The commit has the change as it was when the function returned. A write that is not part of it fails the run."""
+    """The commit has the change as it was when the function returned. A write that it lacks fails the run."""
 
     def __init__(self) -> None:
         self.phase = _RunPhase.RUNNING
@@ -13904,6 +13908,8 @@ class _CallLog:
         self.finished = 0
         # The errors of edits and writes.
         self.errors: list[BaseException] = []
+        # A write that came late, but has no effect. The code after it may still make one that has.
+        self.harmless_write: _TransactionCall | None = None
         self._late_starts = 0
         self._late: _TransactionCall | None = None
 
@@ -13915,13 +13921,16 @@ class _CallLog:
     def recording(self, call: _TransactionCall) -> Iterator[None]:
         """A call that is cancelled counts for nothing, because the program has withdrawn it."""
         self.check_not_ended()
-        self._check_in_time(call)
         self._late_starts += self.phase is _RunPhase.RETURNED
         if self._late_starts > _MAX_LATE_CALLS:
+            self._note_if_late(call)
             raise RuntimeError(f"the transaction's function has returned, and {_MAX_LATE_CALLS} calls have followed")
         self.running.append(call)
         try:
             yield
+        except _LateChange:
+            self._note_if_late(call)
+            raise _unfinished_error(str(call)) from None
         except Exception as error:
             if call.kind is not _CallKind.READ:
                 self.errors.append(error)
@@ -13930,25 +13939,21 @@ class _CallLog:
         finally:
             self.running.remove(call)
             self.finished += 1
-        self._check_in_time(call)
+        if self.is_late(call):
+            self.harmless_write = call
 
-    def check_complete(self, unstarted: list[_TransactionCall]) -> None:
+    def check_complete(self, unsettled: list[_TransactionCall]) -> None:
         """Raises RuntimeError if the change may lack a write."""
-        unfinished = [call for call in self.running + unstarted if call.kind is not _CallKind.READ]
+        unfinished = [call for call in self.running + unsettled if call.kind is not _CallKind.READ]
         if call := self._late or next(iter(unfinished), None):
             raise _unfinished_error(str(call))
 
-    def _check_in_time(self, call: _TransactionCall) -> None:
-        self._note_if_late(call)
-        if self._is_late(call):
-            raise _unfinished_error(str(call))
+    def is_late(self, call: _TransactionCall) -> bool:
+        return call.kind is _CallKind.WRITE and self.phase is _RunPhase.RETURNED
 
     def _note_if_late(self, call: _TransactionCall) -> None:
-        if self._is_late(call):
+        if self.is_late(call):
             self._late = self._late or call
-
-    def _is_late(self, call: _TransactionCall) -> bool:
-        return call.kind is _CallKind.WRITE and self.phase is _RunPhase.RETURNED
 
 
 def _unfinished_error(subject: str) -> RuntimeError:
@@ -14168,10 +14173,12 @@ class _KeyDraft:
 
     @property
     def checks(self) -> list[dict[str, JSON]]:
-        return [
-            {"state_key": self._key, "path": _format_path(part.path), "check": part.check} if part.path
-            else {"state_key": self._key, "check": part.check}
-            for part in self._parts.values()]
+        return list(map(self._check_of, self._parts.values()))
+
+    def check_of_untouched(self, path: _Path) -> dict[str, JSON] | None:
+        """The check of an open path. None if the function may have changed its part at any time."""
+        part = self._opened(path)
+        return None if part.is_touched else self._check_of(part)
 
     @property
     def mutable_drafts(self) -> Collection[_MutableDraft]:
@@ -14200,6 +14207,11 @@ class _KeyDraft:
                 changed[part.path] = value
         content = self._whole_write(changed[()]) if () in changed else self._partial_write(changed)
         return {"state_key": self._key} | content if content else None
+
+    def _check_of(self, part: _OpenedPart) -> dict[str, JSON]:
+        if part.path:
+            return {"state_key": self._key, "path": _format_path(part.path), "check": part.check}
+        return {"state_key": self._key, "check": part.check}
 
     def _whole_write(self, value: JSON) -> dict[str, JSON]:
         if self._is_new_counter and type(value) is int:
@@ -14333,6 +14345,8 @@ class _TransactionState:
         self._revision = 0
         # The failed check that has ended this run.
         self.failed_check: HubError | None = None
+        # The checks which ensure that the late writes still have no effect at the commit, by key and path.
+        self._late_checks: dict[tuple[str, str], dict[str, JSON]] = {}
         # The fingerprints of the drafts that must no longer change.
         self._watched: dict[_MutableDraft, bytes] = {}
 
@@ -14357,7 +14371,24 @@ class _TransactionState:
                 "handler, or pass it to complete")
         if self.question is not None:
             raise RuntimeError("a transaction can ask only one question")
+        if self.has_returned:
+            raise _LateChange
         self.question = question
+
+    @property
+    def has_returned(self) -> bool:
+        return self._calls.phase is _RunPhase.RETURNED
+
+    def accept_late_write(self, key: str, path: _Path, value: JSON) -> None:
+        """Raises _LateChange unless the open path has had the value throughout, so that the order does not matter."""
+        draft = self.draft(key)
+        check = draft.check_of_untouched(path)
+        if check is None or not _is_same(draft.read(path), value):
+            raise _LateChange
+        self._late_checks[key, check.get("path", "")] = check
+
+    def with_late_checks(self, checks: list[dict[str, JSON]]) -> list[dict[str, JSON]]:
+        return checks + [check for check in self._late_checks.values() if check not in checks]
 
     @property
     def checks(self) -> list[dict[str, JSON]]:
@@ -14439,6 +14470,30 @@ def _path_field(path: _Path) -> dict[str, JSON]:
     return {"path": _format_path(path)} if path else {}
 
 
+# _examined_futures.py: Notices when a program asks a task or a future for its error, which leaves no trace in the
+# traceback.
+
+def _on_examination(future: Any, notify: Callable[[FrameType], None]) -> None:
+    """Passes the frame of each caller of `future.exception()` to `notify`, once the future is done."""
+    def exception(*arguments: Any, **options: Any) -> Any:
+        error = type(future).exception(future, *arguments, **options)
+        notify(sys._getframe(1))
+        return error
+
+    with contextlib.suppress(AttributeError):  # Another event loop's tasks may have no attributes.
+        future.exception = exception
+
+
+def _stack_from(frame: FrameType | None) -> Iterator[FrameType]:
+    while frame is not None:
+        yield frame
+        frame = frame.f_back
+
+
+def _module_of(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__"))
+
+
 # _sync/transaction_calls.py: Follows a transaction's calls through threads. `_async/transaction_calls.py` has the same
 # interface.
 
@@ -14449,12 +14504,17 @@ _THREAD_MODULES = ("threading", "concurrent.futures.thread")
 
 
 class _Calls:
-    """The calls of one run."""
+    """The calls of one run. Create it in the thread that runs the function."""
 
     def __init__(self) -> None:
         self.log = _CallLog()
         # Guards the log and the transaction's state. A call holds it except during a request.
         self.lock = threading.RLock()
+        self._owner = threading.get_ident()
+        # The threads that have made a late write, each with the outermost frame of its job.
+        self._late_writers: dict[int, FrameType] = {}
+        # The errors that the function has got from a future as a value.
+        self._examined: list[BaseException] = []
 
     @staticmethod
     def tracked(kind: _CallKind) -> Callable[[_Method], _Method]:
@@ -14463,8 +14523,16 @@ class _Calls:
             @functools.wraps(method)
             def run(tx: Any, /, *arguments: Any, **options: Any) -> Any:
                 call = _TransactionCall(kind, method.__name__, arguments[0] if arguments else options.get("key"))
-                with tx._calls.lock, tx._calls.log.recording(call):
-                    return method(tx, *arguments, **options)
+                calls: _Calls = tx._calls
+                with calls.lock, calls.log.recording(call):
+                    try:
+                        return method(tx, *arguments, **options)
+                    except Exception as error:
+                        calls._follow_job(error)
+                        raise
+                    finally:
+                        if calls.log.is_late(call):
+                            calls._late_writers[threading.get_ident()] = _job_frame(sys._getframe())
 
             return cast(_Method, run)
 
@@ -14491,17 +14559,65 @@ class _Calls:
         time.sleep(0.0005)
 
     @staticmethod
-    def unstarted_writes() -> list[_TransactionCall]:
-        """Returns nothing, because a blocking call starts at once."""
-        return []
+    def try_unstarted_writes() -> bool:
+        """Returns False, because a blocking call starts at once."""
+        return False
+
+    def is_late_writer_running(self) -> bool:
+        """Whether a thread may go on to another write, after a late one that had no effect."""
+        if self.log.harmless_write is None:
+            return False
+        frames = sys._current_frames()
+        return any(job in _stack_from(frames.get(thread)) for thread, job in self._late_writers.copy().items())
+
+    def unsettled_writes(self) -> list[_TransactionCall]:
+        harmless = self.log.harmless_write
+        return [harmless] if harmless and self.is_late_writer_running() else []
 
     def unseen_error(self) -> BaseException | None:
-        """Returns the error of an edit or a write, if it has ended a thread or a job and was not raised elsewhere."""
+        """Returns the error of an edit or a write, if it has ended a thread or a job and has reached no other code."""
         for error in self.log.errors:
             # Each frame that an error reaches becomes the head of its traceback.
-            if error.__traceback__ and error.__traceback__.tb_frame.f_globals.get("__name__") in _THREAD_MODULES:
+            is_kept = error.__traceback__ and _module_of(error.__traceback__.tb_frame) in _THREAD_MODULES
+            if is_kept and error not in self._examined:
                 return error
         return None
+
+    def close(self) -> None:
+        self.log.phase = _RunPhase.ENDED
+
+    def _follow_job(self, error: Exception) -> None:
+        """Watches the future of the current thread's job, if it runs in a pool."""
+        def note_examination(caller: FrameType) -> None:
+            if threading.get_ident() == self._owner and _is_direct(caller):
+                self._examined.append(error)
+
+        if threading.get_ident() == self._owner:
+            return
+        for frame in _stack_from(sys._getframe()):
+            is_runner = _module_of(frame) == "concurrent.futures.thread"
+            if is_runner and (future := getattr(frame.f_locals.get("self"), "future", None)):
+                _on_examination(future, note_examination)
+                if self._is_owner_examining(future):
+                    self._examined.append(error)
+
+    def _is_owner_examining(self, future: object) -> bool:
+        """Whether the function already waits in `future.exception()`."""
+        return any(
+            frame.f_code.co_name == "exception" and frame.f_locals.get("self") is future and _is_direct(frame.f_back)
+            for frame in _stack_from(sys._current_frames().get(self._owner)))
+
+
+def _is_direct(caller: FrameType | None) -> bool:
+    """False for a callback, which may only log an error, and for `concurrent.futures.wait`."""
+    return all(_module_of(frame) != "concurrent.futures._base" for frame in _stack_from(caller))
+
+
+def _job_frame(frame: FrameType) -> FrameType:
+    """The outermost frame of the job or the thread's function that has led to `frame`."""
+    while frame.f_back is not None and _module_of(frame.f_back) not in _THREAD_MODULES:
+        frame = frame.f_back
+    return frame
 
 
 # _sync/transaction.py: Runs a function over several keys, and repeats it until nothing that it has read has changed.
@@ -14529,7 +14645,8 @@ class Transaction:
 
     Finish every write before the function returns. If one is unfinished or arrives later, but before the commit is
     sent, the transaction raises RuntimeError and commits nothing. A write whose error the program never receives also
-    fails the transaction. An abandoned read fails nothing.
+    fails the transaction. An abandoned read fails nothing. Neither does a late write that would change nothing, in a
+    part that the function has not changed or edited.
     """
 
     def __init__(self, swarm: Swarm, patience: float | None, *, completes_task: bool) -> None:
@@ -14624,7 +14741,7 @@ class Transaction:
             initial = _plain_copy(initial if model is None else _initial_document(model, initial))
         segments = _parse_path(path)
         draft = (self._open(key, segments)).edit(segments, model, initial)
-        if self._calls.log.phase is _RunPhase.RETURNED:
+        if self._state.has_returned:
             self._state.watch_drafts()
         return draft
 
@@ -14636,18 +14753,25 @@ class Transaction:
         draft = self._open(key, segments)
         if _has_model(value):
             _keep_unknown_fields(value, plain, draft.read(segments))
-        draft.set(segments, plain)
+        if self._state.has_returned:
+            self._state.accept_late_write(key, segments, plain)
+        else:
+            draft.set(segments, plain)
 
     @_Calls.tracked(_CallKind.WRITE)
     def remove(self, key: str, *, path: str = "") -> None:
         """Deletes the key, or removes its part at `path`. It does nothing if that is absent."""
         segments = _parse_path(path)
-        (self._open(key, segments)).remove(segments)
+        draft = self._open(key, segments)
+        if self._state.has_returned:
+            self._state.accept_late_write(key, segments, _ABSENT)
+        else:
+            draft.remove(segments)
 
     @_Calls.tracked(_CallKind.WRITE)
     def append(self, key: str, value: JSON, *, path: str = "") -> None:
         """Adds an item to the end of a list, or a string to a text. It checks nothing unless you also open the part."""
-        self._state.draft(key).add(_Addition("append", _parse_path(path), _plain_copy(value)))
+        self._add(key, _Addition("append", _parse_path(path), _plain_copy(value)))
 
     @_Calls.tracked(_CallKind.WRITE)
     def increment(
@@ -14659,7 +14783,7 @@ class Transaction:
         agents' increments do not repeat the function. If you open the part, this call or the later one raises instead.
         """
         addition = _Addition("increment", _parse_path(path), _plain_amount("by", by), _Bounds.between(min, max))
-        self._state.draft(key).add(addition)
+        self._add(key, addition)
 
     @_Calls.tracked(_CallKind.WRITE)
     def ask_person(
@@ -14681,6 +14805,13 @@ class Transaction:
                 question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
                 on_answer=on_answer, name=name)
         self._state.ask(_plain_copy(fields))
+
+    def _add(self, key: str, addition: _Addition) -> None:
+        if self._state.has_returned:
+            current = (self._open(key, addition.path)).read(addition.path)
+            self._state.accept_late_write(key, addition.path, addition.applied_to(key, current))
+        else:
+            self._state.draft(key).add(addition)
 
     def _open(self, key: str, path: _Path) -> _KeyDraft:
         """The loop repeats only to confirm the earlier reads, or after a concurrent read of the same function."""
@@ -14753,21 +14884,24 @@ def _run_once(
             change = _TransactionChange(cast(list[Write], state.finish()), state.checks, result, state.question)
             if calls.quiet_pauses(is_shared=reference() is not None, has_drafts=state.has_drafts):
                 state.watch_drafts()
-        _wait_for_late_calls(swarm, calls, reference, state.has_drafts)
+        deadline = time.monotonic() + min(swarm.hub.timeout, _MAX_LATE_CALL_WAIT)
+        _wait_for_late_calls(swarm, calls, reference, state.has_drafts, deadline)
+        if calls.try_unstarted_writes():
+            _wait_for_late_calls(swarm, calls, reference, state.has_drafts, deadline)
         with calls.lock:
             calls.log.phase = _RunPhase.ENDED
-            calls.log.check_complete(calls.unstarted_writes())
+            calls.log.check_complete(calls.unsettled_writes())
             if place := state.changed_draft():
                 raise _unfinished_error(f"a change of the draft of {place}")
             if error := calls.unseen_error():
                 raise error
-        return state.failed_check or change
+        return state.failed_check or dataclasses.replace(change, checks=state.with_late_checks(change.checks))
     except Exception:
         if state.failed_check is None:
             raise
         return state.failed_check
     finally:
-        calls.log.phase = _RunPhase.ENDED
+        calls.close()
 
 
 def _check_not_deferred(result: object, tx: Transaction) -> None:
@@ -14777,15 +14911,14 @@ def _check_not_deferred(result: object, tx: Transaction) -> None:
 
 
 def _wait_for_late_calls(
-    swarm: Swarm, calls: _Calls, tx: weakref.ref[Transaction], has_drafts: bool
+    swarm: Swarm, calls: _Calls, tx: weakref.ref[Transaction], has_drafts: bool, deadline: float
 ) -> None:
     """Lets the tasks or threads that the function has left behind continue, until they make no more calls."""
     log = calls.log
-    deadline = time.monotonic() + min(swarm.hub.timeout, _MAX_LATE_CALL_WAIT)
     pauses = 0
     while time.monotonic() < deadline:
         finished = log.finished
-        if log.running:
+        if log.running or calls.is_late_writer_running():
             if not swarm.hub._runtime.sleep(_LATE_CALL_POLL_INTERVAL):
                 return
         elif pauses < calls.quiet_pauses(is_shared=tx() is not None, has_drafts=has_drafts):
@@ -16800,8 +16933,8 @@ class Swarm:
     def trim(self) -> TrimReport:
         """Erases the swarm's history, and keeps its current values. Needs the admin role, and may take 10 minutes.
 
-        The report lists what can still hold old data: `kept_conflicts`, `open_proposals`, `open_questions` and
-        `ended_questions`. To erase the latter, call `Member.prune` with `questions`, and trim again.
+        The report lists what can still hold old data: `kept_conflicts`, the `open_proposals` and `open_questions` that
+        have a change, and `ended_questions`. To erase the last, call `Member.prune` with `questions` first.
 
         The request is not retried if its response is lost, because a second trim would erase newer history too.
         """

@@ -2,9 +2,12 @@
 
 import contextlib
 import math
-from concurrent.futures import ThreadPoolExecutor, wait
+import threading
+from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
 
 from moaiflow import Transaction
+from real_hub import eventually
+from relay import Relay
 from test_transactions import TransactionTests
 
 
@@ -38,7 +41,13 @@ class ThreadTests(TransactionTests):
     def test_a_failed_job_fails_the_transaction_unless_the_function_gets_its_error(self) -> None:
         def ignoring(tx: Transaction) -> None:
             tx.increment("ignored")
-            wait([self.pool.submit(tx.set, "b", math.nan)])
+            job = self.pool.submit(tx.set, "b", math.nan)
+            wait([job], return_when=FIRST_EXCEPTION)
+            job.add_done_callback(lambda done: done.exception())
+
+        def examining(tx: Transaction) -> None:
+            if self.pool.submit(tx.set, "b", math.nan).exception():
+                tx.increment("handled")
 
         def handling(tx: Transaction) -> None:
             try:
@@ -48,7 +57,38 @@ class ThreadTests(TransactionTests):
 
         self.assertRaises(ValueError, self.alice.state.transact, ignoring)
         self.alice.state.transact(handling)
-        self.assertEqual(self.stored(), {"handled": 1})
+        self.alice.state.transact(examining)
+        self.assertEqual(self.stored(), {"handled": 2})
+
+    def test_a_late_write_without_an_effect_commits_but_does_not_hide_the_next_one(self) -> None:
+        def run(keys: list[str]) -> None:
+            is_reading = threading.Event()
+            transactions = []
+
+            def intercept(path: str, _body: dict, forward) -> bytes | None:
+                if path.endswith("/read"):
+                    is_reading.set()
+                    eventually(lambda: transactions[0]._state.has_returned)
+                return forward()
+
+            def job(tx: Transaction) -> None:
+                for key in keys:
+                    tx.remove(key)
+                    for _ in range(20):
+                        self.bob.state.increment("slow")
+
+            def function(tx: Transaction) -> None:
+                transactions.append(tx)
+                tx.increment("commits")
+                self.pool.submit(job, tx)
+                is_reading.wait(60)
+
+            self.behind(Relay(self, self.hub.port, intercept)).state.transact(function)
+
+        self.store(present=1)
+        run(["absent"])
+        self.assertRaisesRegex(RuntimeError, "returned before tx.remove", run, ["absent", "present"])
+        self.assertEqual(self.stored(), {"present": 1, "commits": 1, "slow": 40})
 
     def test_an_async_function_commits_nothing(self) -> None:
         async def second_half(tx: Transaction) -> None:

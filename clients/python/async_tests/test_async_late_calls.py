@@ -4,6 +4,7 @@ import asyncio
 import dataclasses
 import itertools
 import math
+import sys
 import threading
 import unittest.mock
 import warnings
@@ -111,6 +112,72 @@ class LateCallTests(AsyncHubTests):
 
             with self.subTest(number):
                 self.assertIsNone(await self.outcome_of(rest))
+
+    async def test_an_error_that_the_function_gets_from_its_task_does_not_fail_the_transaction(self) -> None:
+        async def examine(tx: AsyncTransaction) -> None:
+            (task,), _ = await asyncio.wait([asyncio.create_task(tx.set("b", math.nan))])
+            self.assertIsInstance(task.exception(), ValueError)
+
+        async def only_log(tx: AsyncTransaction) -> None:
+            task = asyncio.create_task(tx.set("b", math.nan))
+            task.add_done_callback(lambda done: done.exception())
+            await asyncio.wait([task], return_when=asyncio.FIRST_EXCEPTION)
+
+        self.assertIsNone(await self.outcome_of(examine))
+        self.assertIsInstance(await self.outcome_of(only_log), ValueError)
+
+    if sys.version_info >= (3, 11):
+        async def test_the_error_of_a_task_group_fails_the_transaction_unless_it_is_caught(self) -> None:
+            async def group(tx: AsyncTransaction) -> None:
+                async with asyncio.TaskGroup() as tasks:
+                    tasks.create_task(tx.set("b", math.nan))
+
+            async def caught(work) -> None:
+                with self.assertRaisesRegex(Exception, "TaskGroup"):
+                    await work
+
+            for number, (rest, fails) in enumerate([
+                (lambda tx: caught(group(tx)), False), (lambda tx: caught(asyncio.create_task(group(tx))), False),
+                (lambda tx: asyncio.create_task(caught(group(tx))), False),
+                (lambda tx: asyncio.wait([asyncio.create_task(group(tx))]), True),
+            ]):
+                with self.subTest(number):
+                    self.assertEqual(await self.outcome_of(rest) is not None, fails)
+
+    async def test_a_forgotten_write_that_would_change_nothing_is_only_checked(self) -> None:
+        async def function(tx: AsyncTransaction) -> object:
+            await tx.increment("commits")
+            return tx.set("b", 5, path="/n"), tx.remove("absent"), tx.increment("b", 0, path="/n")
+
+        change = await self.alice.state.prepare(function)
+        self.assertEqual([write["state_key"] for write in change.writes], ["commits"])
+        self.assertEqual([check["state_key"] + check.get("path", "") for check in change.checks], ["b/n", "absent"])
+
+    async def test_a_forgotten_write_fails_the_transaction_if_its_order_matters(self) -> None:
+        async def rest(tx: AsyncTransaction) -> object:
+            await tx.increment("b", 1, path="/n")
+            forgotten = tx.set("b", 5, path="/n")
+            await tx.increment("b", -1, path="/n")
+            return [forgotten]
+
+        self.assertIn("returned before tx.set", str(await self.outcome_of(rest)))
+
+    async def test_a_late_write_without_an_effect_does_not_hide_the_next_one(self) -> None:
+        async def helper(tx: AsyncTransaction) -> None:
+            await tx.remove("absent")
+            await self.bob.state.increment("slow")
+            await tx.set("b", 1)
+
+        async def rest(tx: AsyncTransaction) -> object:
+            return asyncio.create_task(helper(tx))
+
+        self.assertIn("returned before tx.set", str(await self.outcome_of(rest)))
+
+    async def test_a_forgotten_question_does_not_complete_the_task(self) -> None:
+        task = await self.alice.add_task(1, lease_ms=60_000)
+        with self.assertRaisesRegex(RuntimeError, "returned before tx.ask_person"):
+            await self.alice.complete(task["lease"]["token"], lambda tx: [tx.ask_person("Go?")])
+        self.assertEqual(await self.states(), [("leased", 0)])
 
     async def test_withdrawn_writes_and_unused_reads_and_drafts_fail_nothing(self) -> None:
         async def poll(tx: AsyncTransaction) -> None:

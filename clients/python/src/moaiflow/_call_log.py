@@ -35,8 +35,12 @@ class _TransactionCall:
         return f"tx.{self.method}({self.key!r})"
 
 
+class _LateChange(Exception):
+    """A write would have an effect, but the function has already returned."""
+
+
 class _CallLog:
-    """The commit has the change as it was when the function returned. A write that is not part of it fails the run."""
+    """The commit has the change as it was when the function returned. A write that it lacks fails the run."""
 
     def __init__(self) -> None:
         self.phase = _RunPhase.RUNNING
@@ -44,6 +48,8 @@ class _CallLog:
         self.finished = 0
         # The errors of edits and writes.
         self.errors: list[BaseException] = []
+        # A write that came late, but has no effect. The code after it may still make one that has.
+        self.harmless_write: _TransactionCall | None = None
         self._late_starts = 0
         self._late: _TransactionCall | None = None
 
@@ -55,13 +61,16 @@ class _CallLog:
     def recording(self, call: _TransactionCall) -> Iterator[None]:
         """A call that is cancelled counts for nothing, because the program has withdrawn it."""
         self.check_not_ended()
-        self._check_in_time(call)
         self._late_starts += self.phase is _RunPhase.RETURNED
         if self._late_starts > _MAX_LATE_CALLS:
+            self._note_if_late(call)
             raise RuntimeError(f"the transaction's function has returned, and {_MAX_LATE_CALLS} calls have followed")
         self.running.append(call)
         try:
             yield
+        except _LateChange:
+            self._note_if_late(call)
+            raise _unfinished_error(str(call)) from None
         except Exception as error:
             if call.kind is not _CallKind.READ:
                 self.errors.append(error)
@@ -70,25 +79,21 @@ class _CallLog:
         finally:
             self.running.remove(call)
             self.finished += 1
-        self._check_in_time(call)
+        if self.is_late(call):
+            self.harmless_write = call
 
-    def check_complete(self, unstarted: list[_TransactionCall]) -> None:
+    def check_complete(self, unsettled: list[_TransactionCall]) -> None:
         """Raises RuntimeError if the change may lack a write."""
-        unfinished = [call for call in self.running + unstarted if call.kind is not _CallKind.READ]
+        unfinished = [call for call in self.running + unsettled if call.kind is not _CallKind.READ]
         if call := self._late or next(iter(unfinished), None):
             raise _unfinished_error(str(call))
 
-    def _check_in_time(self, call: _TransactionCall) -> None:
-        self._note_if_late(call)
-        if self._is_late(call):
-            raise _unfinished_error(str(call))
+    def is_late(self, call: _TransactionCall) -> bool:
+        return call.kind is _CallKind.WRITE and self.phase is _RunPhase.RETURNED
 
     def _note_if_late(self, call: _TransactionCall) -> None:
-        if self._is_late(call):
+        if self.is_late(call):
             self._late = self._late or call
-
-    def _is_late(self, call: _TransactionCall) -> bool:
-        return call.kind is _CallKind.WRITE and self.phase is _RunPhase.RETURNED
 
 
 def _unfinished_error(subject: str) -> RuntimeError:

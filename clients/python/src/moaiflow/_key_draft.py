@@ -178,10 +178,12 @@ class _KeyDraft:
 
     @property
     def checks(self) -> list[dict[str, JSON]]:
-        return [
-            {"state_key": self._key, "path": _format_path(part.path), "check": part.check} if part.path
-            else {"state_key": self._key, "check": part.check}
-            for part in self._parts.values()]
+        return list(map(self._check_of, self._parts.values()))
+
+    def check_of_untouched(self, path: _Path) -> dict[str, JSON] | None:
+        """The check of an open path. None if the function may have changed its part at any time."""
+        part = self._opened(path)
+        return None if part.is_touched else self._check_of(part)
 
     @property
     def mutable_drafts(self) -> Collection[_MutableDraft]:
@@ -210,6 +212,11 @@ class _KeyDraft:
                 changed[part.path] = value
         content = self._whole_write(changed[()]) if () in changed else self._partial_write(changed)
         return {"state_key": self._key} | content if content else None
+
+    def _check_of(self, part: _OpenedPart) -> dict[str, JSON]:
+        if part.path:
+            return {"state_key": self._key, "path": _format_path(part.path), "check": part.check}
+        return {"state_key": self._key, "check": part.check}
 
     def _whole_write(self, value: JSON) -> dict[str, JSON]:
         if self._is_new_counter and type(value) is int:

@@ -6,12 +6,13 @@ import itertools
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from ._call_log import _CallLog
+from ._call_log import _CallLog, _LateChange, _RunPhase
 from ._errors import HubError
 from ._frozen import _ABSENT
 from ._key_draft import _KeyDraft
 from ._models import JSON
 from ._mutable_drafts import _MutableDraft
+from ._patches import _is_same
 from ._paths import _format_path, _is_within, _parse_path, _Path
 
 # With at most this many checks for each part that it reads, a request sends them at once. More would cost the hub time
@@ -47,6 +48,8 @@ class _TransactionState:
         self._revision = 0
         # The failed check that has ended this run.
         self.failed_check: HubError | None = None
+        # The checks which ensure that the late writes still have no effect at the commit, by key and path.
+        self._late_checks: dict[tuple[str, str], dict[str, JSON]] = {}
         # The fingerprints of the drafts that must no longer change.
         self._watched: dict[_MutableDraft, bytes] = {}
 
@@ -71,7 +74,24 @@ class _TransactionState:
                 "handler, or pass it to complete")
         if self.question is not None:
             raise RuntimeError("a transaction can ask only one question")
+        if self.has_returned:
+            raise _LateChange
         self.question = question
+
+    @property
+    def has_returned(self) -> bool:
+        return self._calls.phase is _RunPhase.RETURNED
+
+    def accept_late_write(self, key: str, path: _Path, value: JSON) -> None:
+        """Raises _LateChange unless the open path has had the value throughout, so that the order does not matter."""
+        draft = self.draft(key)
+        check = draft.check_of_untouched(path)
+        if check is None or not _is_same(draft.read(path), value):
+            raise _LateChange
+        self._late_checks[key, check.get("path", "")] = check
+
+    def with_late_checks(self, checks: list[dict[str, JSON]]) -> list[dict[str, JSON]]:
+        return checks + [check for check in self._late_checks.values() if check not in checks]
 
     @property
     def checks(self) -> list[dict[str, JSON]]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import inspect
 import time
 import weakref
@@ -55,7 +56,8 @@ class AsyncTransaction:
 
     Finish every write before the function returns. If one is unfinished or arrives later, but before the commit is
     sent, the transaction raises RuntimeError and commits nothing. A write whose error the program never receives also
-    fails the transaction. An abandoned read fails nothing.
+    fails the transaction. An abandoned read fails nothing. Neither does a late write that would change nothing, in a
+    part that the function has not changed or edited.
     """
 
     def __init__(self, swarm: AsyncSwarm, patience: float | None, *, completes_task: bool) -> None:
@@ -150,7 +152,7 @@ class AsyncTransaction:
             initial = _plain_copy(initial if model is None else _initial_document(model, initial))
         segments = _parse_path(path)
         draft = (await self._open(key, segments)).edit(segments, model, initial)
-        if self._calls.log.phase is _RunPhase.RETURNED:
+        if self._state.has_returned:
             self._state.watch_drafts()
         return draft
 
@@ -162,18 +164,25 @@ class AsyncTransaction:
         draft = await self._open(key, segments)
         if _has_model(value):
             _keep_unknown_fields(value, plain, draft.read(segments))
-        draft.set(segments, plain)
+        if self._state.has_returned:
+            self._state.accept_late_write(key, segments, plain)
+        else:
+            draft.set(segments, plain)
 
     @_AsyncCalls.tracked(_CallKind.WRITE)
     async def remove(self, key: str, *, path: str = "") -> None:
         """Deletes the key, or removes its part at `path`. It does nothing if that is absent."""
         segments = _parse_path(path)
-        (await self._open(key, segments)).remove(segments)
+        draft = await self._open(key, segments)
+        if self._state.has_returned:
+            self._state.accept_late_write(key, segments, _ABSENT)
+        else:
+            draft.remove(segments)
 
     @_AsyncCalls.tracked(_CallKind.WRITE)
     async def append(self, key: str, value: JSON, *, path: str = "") -> None:
         """Adds an item to the end of a list, or a string to a text. It checks nothing unless you also open the part."""
-        self._state.draft(key).add(_Addition("append", _parse_path(path), _plain_copy(value)))
+        await self._add(key, _Addition("append", _parse_path(path), _plain_copy(value)))
 
     @_AsyncCalls.tracked(_CallKind.WRITE)
     async def increment(
@@ -185,7 +194,7 @@ class AsyncTransaction:
         agents' increments do not repeat the function. If you open the part, this call or the later one raises instead.
         """
         addition = _Addition("increment", _parse_path(path), _plain_amount("by", by), _Bounds.between(min, max))
-        self._state.draft(key).add(addition)
+        await self._add(key, addition)
 
     @_AsyncCalls.tracked(_CallKind.WRITE)
     async def ask_person(
@@ -207,6 +216,13 @@ class AsyncTransaction:
                 question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
                 on_answer=on_answer, name=name)
         self._state.ask(_plain_copy(fields))
+
+    async def _add(self, key: str, addition: _Addition) -> None:
+        if self._state.has_returned:
+            current = (await self._open(key, addition.path)).read(addition.path)
+            self._state.accept_late_write(key, addition.path, addition.applied_to(key, current))
+        else:
+            self._state.draft(key).add(addition)
 
     async def _open(self, key: str, path: _Path) -> _KeyDraft:
         """The loop repeats only to confirm the earlier reads, or after a concurrent read of the same function."""
@@ -279,21 +295,24 @@ async def _run_once(
             change = _TransactionChange(cast(list[Write], state.finish()), state.checks, result, state.question)
             if calls.quiet_pauses(is_shared=reference() is not None, has_drafts=state.has_drafts):
                 state.watch_drafts()
-        await _wait_for_late_calls(swarm, calls, reference, state.has_drafts)
+        deadline = time.monotonic() + min(swarm.hub.timeout, _MAX_LATE_CALL_WAIT)
+        await _wait_for_late_calls(swarm, calls, reference, state.has_drafts, deadline)
+        if calls.try_unstarted_writes():
+            await _wait_for_late_calls(swarm, calls, reference, state.has_drafts, deadline)
         with calls.lock:
             calls.log.phase = _RunPhase.ENDED
-            calls.log.check_complete(calls.unstarted_writes())
+            calls.log.check_complete(calls.unsettled_writes())
             if place := state.changed_draft():
                 raise _unfinished_error(f"a change of the draft of {place}")
             if error := calls.unseen_error():
                 raise error
-        return state.failed_check or change
+        return state.failed_check or dataclasses.replace(change, checks=state.with_late_checks(change.checks))
     except Exception:
         if state.failed_check is None:
             raise
         return state.failed_check
     finally:
-        calls.log.phase = _RunPhase.ENDED
+        calls.close()
 
 
 def _check_not_deferred(result: object, tx: AsyncTransaction) -> None:
@@ -303,15 +322,14 @@ def _check_not_deferred(result: object, tx: AsyncTransaction) -> None:
 
 
 async def _wait_for_late_calls(
-    swarm: AsyncSwarm, calls: _AsyncCalls, tx: weakref.ref[AsyncTransaction], has_drafts: bool
+    swarm: AsyncSwarm, calls: _AsyncCalls, tx: weakref.ref[AsyncTransaction], has_drafts: bool, deadline: float
 ) -> None:
     """Lets the tasks or threads that the function has left behind continue, until they make no more calls."""
     log = calls.log
-    deadline = time.monotonic() + min(swarm.hub.timeout, _MAX_LATE_CALL_WAIT)
     pauses = 0
     while time.monotonic() < deadline:
         finished = log.finished
-        if log.running:
+        if log.running or calls.is_late_writer_running():
             if not await swarm.hub._runtime.sleep(_LATE_CALL_POLL_INTERVAL):
                 return
         elif pauses < calls.quiet_pauses(is_shared=tx() is not None, has_drafts=has_drafts):

@@ -130,8 +130,8 @@ class Swarm:
     def trim(self) -> TrimReport:
         """Erases the swarm's history, and keeps its current values. Needs the admin role, and may take 10 minutes.
 
-        The report lists what can still hold old data: `kept_conflicts`, `open_proposals`, `open_questions` and
-        `ended_questions`. To erase the latter, call `Member.prune` with `questions`, and trim again.
+        The report lists what can still hold old data: `kept_conflicts`, the `open_proposals` and `open_questions` that
+        have a change, and `ended_questions`. To erase the last, call `Member.prune` with `questions` first.
 
         The request is not retried if its response is lost, because a second trim would erase newer history too.
         """

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import inspect
 import time
 import weakref
@@ -56,7 +57,8 @@ class Transaction:
 
     Finish every write before the function returns. If one is unfinished or arrives later, but before the commit is
     sent, the transaction raises RuntimeError and commits nothing. A write whose error the program never receives also
-    fails the transaction. An abandoned read fails nothing.
+    fails the transaction. An abandoned read fails nothing. Neither does a late write that would change nothing, in a
+    part that the function has not changed or edited.
     """
 
     def __init__(self, swarm: Swarm, patience: float | None, *, completes_task: bool) -> None:
@@ -151,7 +153,7 @@ class Transaction:
             initial = _plain_copy(initial if model is None else _initial_document(model, initial))
         segments = _parse_path(path)
         draft = (self._open(key, segments)).edit(segments, model, initial)
-        if self._calls.log.phase is _RunPhase.RETURNED:
+        if self._state.has_returned:
             self._state.watch_drafts()
         return draft
 
@@ -163,18 +165,25 @@ class Transaction:
         draft = self._open(key, segments)
         if _has_model(value):
             _keep_unknown_fields(value, plain, draft.read(segments))
-        draft.set(segments, plain)
+        if self._state.has_returned:
+            self._state.accept_late_write(key, segments, plain)
+        else:
+            draft.set(segments, plain)
 
     @_Calls.tracked(_CallKind.WRITE)
     def remove(self, key: str, *, path: str = "") -> None:
         """Deletes the key, or removes its part at `path`. It does nothing if that is absent."""
         segments = _parse_path(path)
-        (self._open(key, segments)).remove(segments)
+        draft = self._open(key, segments)
+        if self._state.has_returned:
+            self._state.accept_late_write(key, segments, _ABSENT)
+        else:
+            draft.remove(segments)
 
     @_Calls.tracked(_CallKind.WRITE)
     def append(self, key: str, value: JSON, *, path: str = "") -> None:
         """Adds an item to the end of a list, or a string to a text. It checks nothing unless you also open the part."""
-        self._state.draft(key).add(_Addition("append", _parse_path(path), _plain_copy(value)))
+        self._add(key, _Addition("append", _parse_path(path), _plain_copy(value)))
 
     @_Calls.tracked(_CallKind.WRITE)
     def increment(
@@ -186,7 +195,7 @@ class Transaction:
         agents' increments do not repeat the function. If you open the part, this call or the later one raises instead.
         """
         addition = _Addition("increment", _parse_path(path), _plain_amount("by", by), _Bounds.between(min, max))
-        self._state.draft(key).add(addition)
+        self._add(key, addition)
 
     @_Calls.tracked(_CallKind.WRITE)
     def ask_person(
@@ -208,6 +217,13 @@ class Transaction:
                 question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
                 on_answer=on_answer, name=name)
         self._state.ask(_plain_copy(fields))
+
+    def _add(self, key: str, addition: _Addition) -> None:
+        if self._state.has_returned:
+            current = (self._open(key, addition.path)).read(addition.path)
+            self._state.accept_late_write(key, addition.path, addition.applied_to(key, current))
+        else:
+            self._state.draft(key).add(addition)
 
     def _open(self, key: str, path: _Path) -> _KeyDraft:
         """The loop repeats only to confirm the earlier reads, or after a concurrent read of the same function."""
@@ -280,21 +296,24 @@ def _run_once(
             change = _TransactionChange(cast(list[Write], state.finish()), state.checks, result, state.question)
             if calls.quiet_pauses(is_shared=reference() is not None, has_drafts=state.has_drafts):
                 state.watch_drafts()
-        _wait_for_late_calls(swarm, calls, reference, state.has_drafts)
+        deadline = time.monotonic() + min(swarm.hub.timeout, _MAX_LATE_CALL_WAIT)
+        _wait_for_late_calls(swarm, calls, reference, state.has_drafts, deadline)
+        if calls.try_unstarted_writes():
+            _wait_for_late_calls(swarm, calls, reference, state.has_drafts, deadline)
         with calls.lock:
             calls.log.phase = _RunPhase.ENDED
-            calls.log.check_complete(calls.unstarted_writes())
+            calls.log.check_complete(calls.unsettled_writes())
             if place := state.changed_draft():
                 raise _unfinished_error(f"a change of the draft of {place}")
             if error := calls.unseen_error():
                 raise error
-        return state.failed_check or change
+        return state.failed_check or dataclasses.replace(change, checks=state.with_late_checks(change.checks))
     except Exception:
         if state.failed_check is None:
             raise
         return state.failed_check
     finally:
-        calls.log.phase = _RunPhase.ENDED
+        calls.close()
 
 
 def _check_not_deferred(result: object, tx: Transaction) -> None:
@@ -304,15 +323,14 @@ def _check_not_deferred(result: object, tx: Transaction) -> None:
 
 
 def _wait_for_late_calls(
-    swarm: Swarm, calls: _Calls, tx: weakref.ref[Transaction], has_drafts: bool
+    swarm: Swarm, calls: _Calls, tx: weakref.ref[Transaction], has_drafts: bool, deadline: float
 ) -> None:
     """Lets the tasks or threads that the function has left behind continue, until they make no more calls."""
     log = calls.log
-    deadline = time.monotonic() + min(swarm.hub.timeout, _MAX_LATE_CALL_WAIT)
     pauses = 0
     while time.monotonic() < deadline:
         finished = log.finished
-        if log.running:
+        if log.running or calls.is_late_writer_running():
             if not swarm.hub._runtime.sleep(_LATE_CALL_POLL_INTERVAL):
                 return
         elif pauses < calls.quiet_pauses(is_shared=tx() is not None, has_drafts=has_drafts):
