@@ -75,7 +75,7 @@ class Steps:
     def transact(
         self, script: list[JSON], before: dict[str, JSON] | None = None, after: dict[str, JSON] | None = None,
         via: Sequence[str] = ("transact",), attempts: int = 100, runs: list[JSON] | None = None,
-        fails: str | None = None, may_fail: str | None = None,
+        fails: str | None = None, may_fail: str | None = None, asked: list[JSON] | None = None,
     ) -> None:
         after = after or {}
         for way in via:
@@ -92,6 +92,8 @@ class Steps:
                 assert (pattern := fails or may_fail) and re.search(pattern, report["failure"]), context
                 expected = after if fails else {key: (before or {}).get(key) for key in after}
             assert runs is None or _canonical(report["runs"]) == _canonical(runs), context
+            answered = self._result_of("answer", {"value": "yes"}) if asked is not None else None
+            assert _canonical(answered) == _canonical(asked), f"{context}, asked {answered}"
             stored = {key: self._result_of("get", {"key": key}) for key in expected}
             assert _canonical(stored) == _canonical(expected), f"{context}, stored {stored}"
 

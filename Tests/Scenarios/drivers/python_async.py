@@ -7,7 +7,7 @@ from typing import Any
 
 from moaiflow import AsyncHub
 from python_protocol import COPY_KINDS, HOUR_MS, Copies, next_call, report, report_batch, report_error
-from python_transactions import ScriptedTransaction, Work
+from python_transactions import ScriptedTransaction, Work, answer_all
 
 
 async def echo(task: Any) -> Any:
@@ -82,6 +82,9 @@ class AsyncDriver:
                 await me.work(echo, concurrency=call["value"])
             case "transact":
                 return await drive(ScriptedTransaction(me, call, drive, self.detach).report())
+            case "answer":
+                questions = [question async for question in me.swarm.questions(open=True)]
+                return await drive(answer_all(me, questions, call["value"]))
             case unknown:
                 raise ValueError(f"unknown operation {unknown}")
         return None

@@ -6,7 +6,7 @@ from typing import Any
 
 from moaiflow import Hub
 from python_protocol import COPY_KINDS, HOUR_MS, Copies, next_call, report, report_batch, report_error
-from python_transactions import ScriptedTransaction, Work
+from python_transactions import ScriptedTransaction, Work, answer_all
 
 
 def drive(work: Work) -> Any:
@@ -72,6 +72,8 @@ class Driver:
                 me.work(lambda task: task.payload, concurrency=call["value"])
             case "transact":
                 return drive(ScriptedTransaction(me, call, drive, detach).report())
+            case "answer":
+                return drive(answer_all(me, list(me.swarm.questions(open=True)), call["value"]))
             case unknown:
                 raise ValueError(f"unknown operation {unknown}")
         return None

@@ -5,7 +5,7 @@ from collections.abc import Callable, Generator
 from dataclasses import dataclass, field
 from typing import Any
 
-from moaiflow import HubError
+from moaiflow import HubError, TaskFailure
 
 # Yields what each call of the client returns, and gets that call's result. So only the driver knows whether to await.
 Work = Generator[Any, Any, Any]
@@ -55,9 +55,21 @@ class ScriptedTransaction:
                 yield me.work(lambda _: self._function, until_empty=True, handle_signals=False)
                 task = yield me.swarm.task(task["id"])
                 return None if task["state"] == "completed" else str(task["failures"])
+            case "retried_handler":
+                task = yield me.add_task(0, max_attempts=2)
+                yield me.work(lambda lease: self._drive(self._handle(lease)), until_empty=True, handle_signals=False)
+                task = yield me.swarm.task(task["id"])
+                return None if task["state"] == "completed" else str(task["failures"])
             case unknown:
                 raise ValueError(f"unknown way to commit: {unknown}")
         return None
+
+    def _handle(self, lease: Any) -> Work:
+        change = yield self._me.state.prepare(self._function, attempts=self._call["attempts"])
+        yield self._me.ask_person(
+            f"Attempt {lease.attempt}?", choices=["yes", "no"], on_answer={"yes": change}, name="approval")
+        if lease.attempt == 1:
+            raise TaskFailure("the first attempt fails", after_ms=0)
 
     def _function(self, tx: Any) -> Any:
         run = Run(tx)
@@ -90,7 +102,11 @@ class ScriptedTransaction:
             case "append":
                 yield tx.append(subject, step["value"] if "value" in step else run.seen[-1], path=path)
             case "increment":
-                yield tx.increment(subject, step.get("by", 1), path=path)
+                yield tx.increment(subject, step.get("by", 1), path=path, min=step.get("min"), max=step.get("max"))
+            case "ask":
+                change = yield self._me.state.prepare(
+                    lambda own: self._drive(self._perform(step.get("on_yes", []), Run(own))))
+                yield tx.ask_person(subject, choices=["yes", "no"], on_answer={"yes": change}, name=step.get("name"))
             case "outside":
                 if len(self._runs) in step.get("in_runs", [1]):
                     other = self._me.swarm.join("other")
@@ -110,6 +126,16 @@ class ScriptedTransaction:
                 self._earlier = tx
             case _:
                 raise ValueError(f"unknown step {kind}")
+
+
+def answer_all(me: Any, questions: list[Any], answer: str) -> Work:
+    report = []
+    for question in questions:
+        ended = yield me.swarm.join("person").answer_question(question["id"], answer)
+        report.append({
+            "question": ended["question"], "name": ended.get("name"), "has_task": "task" in ended,
+            "applied": ended.get("applied")})
+    return report
 
 
 def add(draft: dict[str, int], amounts: dict[str, int]) -> None:

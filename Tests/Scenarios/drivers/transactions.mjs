@@ -1,5 +1,18 @@
 // Runs a transaction's script with the TypeScript client. ../README.md describes the scripts.
 
+import {TaskFailure} from "../../../clients/typescript/dist/index.js";
+
+export async function answerAll(swarm, answer) {
+  const report = [];
+  const ids = [];
+  for await (const {id} of swarm.questions.list({open: true})) ids.push(id);
+  for (const id of ids) {
+    const {question, name = null, task, applied = null} = await swarm.join("person").questions.answer(id, answer);
+    report.push({question, name, has_task: task !== undefined, applied});
+  }
+  return report;
+}
+
 export async function runScript(swarm, me, {script, via, attempts}) {
   const runs = [];
   let earlier;
@@ -11,7 +24,7 @@ export async function runScript(swarm, me, {script, via, attempts}) {
   async function performStep(step, run) {
     const [[kind, subject]] = Object.entries(step);
     const {tx, seen} = run;
-    const {path, by, initial = {}, value = seen.at(-1), in_runs: inRuns = [1]} = step;
+    const {path, by, min, max, name, initial = {}, value = seen.at(-1), in_runs: inRuns = [1]} = step;
     switch (kind) {
       case "read":
         return seen.push(await tx.read(subject, {path}) ?? null);
@@ -31,7 +44,11 @@ export async function runScript(swarm, me, {script, via, attempts}) {
       case "append":
         return tx.append(subject, value, {path});
       case "increment":
-        return tx.increment(subject, {path, by});
+        return tx.increment(subject, {path, by, min, max});
+      case "ask": {
+        const onAnswer = {yes: await me.state.prepare(own => perform(step.on_yes ?? [], {tx: own, seen: []}))};
+        return tx.askPerson(subject, {choices: ["yes", "no"], name, onAnswer});
+      }
       case "outside":
         if (!inRuns.includes(runs.length)) return;
         return swarm.join("other").state.transact(own => perform(subject, {tx: own, seen: []}));
@@ -84,6 +101,18 @@ async function commit(swarm, me, change, via, attempts) {
       const errors = [];
       await me.tasks.add(0, {maxAttempts: 1});
       await me.work(() => change, {stopWhenIdle: true, onError: error => errors.push(error)});
+      if (errors.length > 0) throw errors[0];
+      return;
+    }
+    case "retried_handler": {
+      const errors = [];
+      const planned = new TaskFailure("the first attempt fails", {afterMs: 0});
+      await me.tasks.add(0, {maxAttempts: 2});
+      await me.work(async job => {
+        const onAnswer = {yes: await me.state.prepare(change, {attempts})};
+        await me.questions.ask(`Attempt ${job.attempt}?`, {choices: ["yes", "no"], onAnswer, name: "approval"});
+        if (job.attempt === 1) throw planned;
+      }, {stopWhenIdle: true, onError: error => error === planned || errors.push(error)});
       if (errors.length > 0) throw errors[0];
       return;
     }

@@ -6,7 +6,7 @@ import {Hub, HubError, NotTheHubError, UnreachableError} from "../../../clients/
 import {parse} from "../../../clients/typescript/dist/json-parser.js";
 import {stringify} from "../../../clients/typescript/dist/json.js";
 
-import {runScript} from "./transactions.mjs";
+import {answerAll, runScript} from "./transactions.mjs";
 
 const [urls, patienceMs, timeoutMs] = process.argv.slice(2);
 const options = {
@@ -106,6 +106,8 @@ async function perform({id, op, key, value, to, wait_ms: waitMs, ...rest}, signa
       return void await me.work(job => job.payload, {concurrency: value, signal});
     case "transact":
       return runScript(swarm, me, rest);
+    case "answer":
+      return answerAll(swarm, value);
     default:
       throw new Error(`unknown operation ${op}`);
   }

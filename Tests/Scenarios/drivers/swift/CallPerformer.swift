@@ -12,7 +12,7 @@ actor CallPerformer {
   private static let hourMilliseconds: Int64 = 3_600_000
 
   private let agents: ScriptAgents
-  /// Nil for an embedded swarm, which performs only `get` and `transact`.
+  /// Nil for an embedded swarm, which performs only `get`, `transact` and `answer`.
   private let member: HubMember?
   private var leaseToken: LeaseToken?
   private var copies: DriverCopies?
@@ -42,6 +42,7 @@ actor CallPerformer {
     let hour = Duration.milliseconds(CallPerformer.hourMilliseconds)
     if operation == "get" { return try await read(key) }
     if operation == "transact" { return await ScriptedTransaction(call, agents: agents).run() }
+    if operation == "answer" { return try await agents.answerAll(value.stringValue ?? "") }
     guard let member else { throw InvalidCall(reason: "\(operation) needs a hub") }
     switch operation {
     case "set":

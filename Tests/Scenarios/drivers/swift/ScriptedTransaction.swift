@@ -19,6 +19,23 @@ struct ScriptAgents: Sendable {
     other = try await join("other")
     person = try await join("person")
   }
+
+  /// Gives the answer to each open question, and reports their outcomes.
+  func answerAll(_ answer: String) async throws -> StateValue {
+    var report: [StateValue] = []
+    let page = try await QuestionReader(connection: person.questions.connection).list(open: true)
+    for asked in page.questions {
+      let ended = try await person.questions.answer(asked.id, answer)
+      var name = StateValue.null
+      var applied = StateValue.null
+      if let given = ended.question.name { name = StateValue(given) }
+      if let isApplied = ended.end?.isApplied { applied = StateValue.bool(isApplied) }
+      let hasTask = StateValue.bool(ended.question.task != nil)
+      let text = StateValue(ended.question.text)
+      report.append(["question": text, "name": name, "has_task": hasTask, "applied": applied])
+    }
+    return StateValue.array(report)
+  }
 }
 
 /// Runs a transaction's script. Tests/Scenarios/README.md describes the scripts.
@@ -88,9 +105,26 @@ struct ScriptedTransaction: Sendable {
           throw error
         }
       }
+    case "retried_handler":
+      try await client.tasks.add(payload: 0, attempts: 2)
+      try await client.tasks.work(on: Int.self, untilEmpty: true) { (_: Int, lease: Lease) async throws -> Void in
+        do {
+          try await self.askUnderName(attempt: lease.attempt)
+        } catch {
+          await self.report.fail(error)
+          throw error
+        }
+        if lease.attempt == 1 { throw AttemptFailure("the first attempt fails", after: .zero) }
+      }
     default:
       throw Failure(message: "unknown way to commit: \(via)")
     }
+  }
+
+  private func askUnderName(attempt: Int64) async throws {
+    let change = try await agents.client.state.prepare(attempts: attempts) { tx in try await runOnce(in: &tx) }
+    let question = Question("Attempt \(attempt)?", name: "approval", choices: ["yes", "no"])
+    try await agents.client.questions.ask(question, onAnswer: ["yes": change])
   }
 
   private func complete(_ token: LeaseToken) async throws {
@@ -138,7 +172,13 @@ struct ScriptedTransaction: Sendable {
     } else if let key = action["append"]?.stringValue {
       try tx.append(value, to: key, path: path)
     } else if let key = action["increment"]?.stringValue {
-      try tx.increment(key, path: path, by: action["by"] ?? StateValue.int(1))
+      try tx.increment(key, path: path, by: action["by"] ?? StateValue.int(1), min: action["min"], max: action["max"])
+    } else if let text = action["ask"]?.stringValue {
+      let actions = action["on_yes"]?.arrayValue ?? []
+      let change = try await agents.client.state.prepare { own in try await perform(actions, in: &own) }
+      var question = Question(text, choices: ["yes", "no"])
+      question.name = action["name"]?.stringValue
+      try tx.ask(question, onAnswer: ["yes": change])
     } else if let actions = action["outside"]?.arrayValue {
       let run = await report.runs.count
       guard (action["in_runs"]?.arrayValue ?? [StateValue.int(1)]).contains(StateValue(run)) else { return }
