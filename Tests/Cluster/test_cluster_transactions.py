@@ -4,9 +4,10 @@ import contextlib
 from collections.abc import Iterator
 
 import pytest
+from faulty_clients import Faults
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
 from real_hub import RealHub
-from test_transactions_under_faults import Faults, check_bank, check_findings, check_seats
+from test_transactions_under_faults import check_bank, check_findings, check_seats
 
 pytestmark = [pytest.mark.real_time, pytest.mark.skipif(not PROGRAM, reason="SKIPPED: there is no nats-server")]
 
