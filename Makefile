@@ -230,7 +230,7 @@ bench-growth: setup ## measure memory and disk use over 400 simulated days of sh
 	PYTHONPATH=clients/python/src python3 -B Tools/bench/growth .build/release/moai-flow
 
 .PHONY: bench-documents
-bench-documents: setup ## measure documents, or only PART=disk, scaling, old-base, worst, schemas or writers
+bench-documents: setup ## measure documents, or only PART=disk, scaling, old-base, worst, schemas, writers or takers
 	@ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || Tools/apt-install.sh postgresql
 	@Tools/build --configuration release --product moai-flow
 	PYTHONPATH=Tools/peers python3 -B Tools/bench/documents .build/release/moai-flow $(PART)
