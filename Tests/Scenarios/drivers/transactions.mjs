@@ -47,7 +47,7 @@ export async function runScript(swarm, me, {script, via, attempts}) {
         return tx.increment(subject, {path, by, min, max});
       case "ask": {
         const onAnswer = {yes: await me.state.prepare(own => perform(step.on_yes ?? [], {tx: own, seen: []}))};
-        return tx.askPerson(subject, {choices: ["yes", "no"], name, onAnswer});
+        return tx.ask(subject, {choices: ["yes", "no"], name, onAnswer});
       }
       case "outside":
         if (!inRuns.includes(runs.length)) return;
