@@ -118,22 +118,24 @@ class TypeScript(Scenarios, unittest.TestCase):
 
 
 class SyncPython(Scenarios, unittest.TestCase):
-    features = frozenset({"worker", "cancel_retries", "late_calls"})
+    features = frozenset({"worker", "cancel_retries", "late_calls", "caught_errors"})
     command = (sys.executable, "-B", str(HERE / "drivers" / "python_sync.py"))
 
 
 class AsyncPython(Scenarios, unittest.TestCase):
-    features = frozenset({"worker", "give_back", "cancel_retries", "late_calls"})
+    features = frozenset({"worker", "give_back", "cancel_retries", "late_calls", "caught_errors"})
     command = (sys.executable, "-B", str(HERE / "drivers" / "python_async.py"))
 
 
 class Swift(Scenarios, unittest.TestCase):
-    features = frozenset({"cancel_retries"})
+    features = frozenset({"cancel_retries", "caught_errors"})
     command = (os.environ.get("SCENARIO_SWIFT_DRIVER"),)
 
 
 class EmbeddedSwift(Scenarios, unittest.TestCase):
     """A swarm in the driver's memory. It has no hub and no proxy, so it plays only scripts of transactions."""
+
+    features = frozenset({"caught_errors"})
 
     @staticmethod
     def can_play(scenario):
