@@ -3,16 +3,16 @@
 
 from __future__ import annotations
 
-import datetime
-import decimal
+import dataclasses
 import inspect
 import time
 import weakref
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
 
+from .._bounds import _Amount, _Bounds, _plain_amount
 from .._call_log import _CallKind, _RunPhase, _unfinished_error
-from .._changes import PreparedChange
+from .._changes import _Approvable, _TransactionChange
 from .._draft_edits import _plain_copy
 from .._drafts import _Value
 from .._encoding import _quote
@@ -57,14 +57,15 @@ class Transaction:
 
     Finish every write before the function returns. If one is unfinished or arrives later, but before the commit is
     sent, the transaction raises RuntimeError and commits nothing. A write whose error the program never receives also
-    fails the transaction. An abandoned read fails nothing.
+    fails the transaction. An abandoned read fails nothing. Neither does a late write that would change nothing, in a
+    part that the function has not changed or edited.
     """
 
-    def __init__(self, swarm: Swarm, patience: float | None) -> None:
+    def __init__(self, swarm: Swarm, patience: float | None, *, completes_task: bool) -> None:
         self._swarm = swarm
         self._patience = patience
         self._calls = _Calls()
-        self._state = _TransactionState(self._calls.log)
+        self._state = _TransactionState(self._calls.log, completes_task=completes_task)
 
     @overload
     def read(self, key: str, type: None = None, *, path: str = ..., default: JSON = ...) -> JSON: ...
@@ -152,7 +153,7 @@ class Transaction:
             initial = _plain_copy(initial if model is None else _initial_document(model, initial))
         segments = _parse_path(path)
         draft = (self._open(key, segments)).edit(segments, model, initial)
-        if self._calls.log.phase is _RunPhase.RETURNED:
+        if self._state.has_returned:
             self._state.watch_drafts()
         return draft
 
@@ -164,28 +165,65 @@ class Transaction:
         draft = self._open(key, segments)
         if _has_model(value):
             _keep_unknown_fields(value, plain, draft.read(segments))
-        draft.set(segments, plain)
+        if self._state.has_returned:
+            self._state.accept_late_write(key, segments, plain)
+        else:
+            draft.set(segments, plain)
 
     @_Calls.tracked(_CallKind.WRITE)
     def remove(self, key: str, *, path: str = "") -> None:
         """Deletes the key, or removes its part at `path`. It does nothing if that is absent."""
         segments = _parse_path(path)
-        (self._open(key, segments)).remove(segments)
+        draft = self._open(key, segments)
+        if self._state.has_returned:
+            self._state.accept_late_write(key, segments, _ABSENT)
+        else:
+            draft.remove(segments)
 
     @_Calls.tracked(_CallKind.WRITE)
     def append(self, key: str, value: JSON, *, path: str = "") -> None:
         """Adds an item to the end of a list, or a string to a text. It checks nothing unless you also open the part."""
-        self._state.draft(key).add(_Addition("append", _parse_path(path), _plain_copy(value)))
+        self._add(key, _Addition("append", _parse_path(path), _plain_copy(value)))
 
     @_Calls.tracked(_CallKind.WRITE)
     def increment(
-        self, key: str, by: float | decimal.Decimal | datetime.timedelta | str = 1, *, path: str = ""
+        self, key: str, by: _Amount = 1, *, path: str = "", min: _Amount | None = None, max: _Amount | None = None
     ) -> None:
-        """Adds to a counter, or to the number at `path`. It checks nothing unless you also open the part."""
-        amount = _plain_copy(by)
-        if isinstance(amount, bool) or not isinstance(amount, (int, float, str)):
-            raise TypeError(f"by must be a number, a Decimal or a timedelta, not {by!r}")
-        self._state.draft(key).add(_Addition("increment", _parse_path(path), amount))
+        """Adds to a counter, or to the number at `path`. It checks nothing unless you also open the part.
+
+        If the result would be below `min` or above `max`, the commit raises `OutOfBounds` and writes nothing. Other
+        agents' increments do not repeat the function. If you open the part, this call or the later one raises instead.
+        """
+        addition = _Addition("increment", _parse_path(path), _plain_amount("by", by), _Bounds.between(min, max))
+        self._add(key, addition)
+
+    @_Calls.tracked(_CallKind.WRITE)
+    def ask_person(
+        self, question: str, *, choices: list[str] | None = None, default: str | None = None,
+        person: str | None = None, role: str | None = None, timeout_ms: int | None = None,
+        on_answer: Mapping[str, _Approvable] | None = None, name: str | None = None,
+    ) -> None:
+        """Asks a person in the commit that completes the task, so that a retried task never asks twice.
+
+        The arguments are those of `Member.ask_person`. With a `name`, the task's `questions` has the id and the
+        outcome. Call `State.prepare` for `on_answer` within the function, so that each run has a current change.
+        That change must not rely on a part that this transaction changes.
+
+        Raises:
+            RuntimeError: The transaction does not complete a task, or has already asked a question.
+        """
+        with self._calls.unlocked():
+            fields = self._swarm._question_fields(
+                question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
+                on_answer=on_answer, name=name)
+        self._state.ask(_plain_copy(fields))
+
+    def _add(self, key: str, addition: _Addition) -> None:
+        if self._state.has_returned:
+            current = (self._open(key, addition.path)).read(addition.path)
+            self._state.accept_late_write(key, addition.path, addition.applied_to(key, current))
+        else:
+            self._state.draft(key).add(addition)
 
     def _open(self, key: str, path: _Path) -> _KeyDraft:
         """The loop repeats only to confirm the earlier reads, or after a concurrent read of the same function."""
@@ -241,10 +279,11 @@ def _as_result(value: JSON, model: _ModelType | None, default: JSON) -> JSON:
 
 
 def _run_once(
-    swarm: Swarm, function: Callable[[Transaction], JSON], patience: float | None
-) -> PreparedChange[JSON] | HubError:
+    swarm: Swarm, function: Callable[[Transaction], JSON], patience: float | None, *,
+    completes_task: bool,
+) -> _TransactionChange | HubError:
     """Returns the failed check if a read was stale, even if the function has caught that error."""
-    tx = Transaction(swarm, patience)
+    tx = Transaction(swarm, patience, completes_task=completes_task)
     state, calls, reference = tx._state, tx._calls, weakref.ref(tx)
     try:
         result = function(tx)
@@ -254,24 +293,27 @@ def _run_once(
         with calls.lock:
             state.check_usable()
             calls.log.phase = _RunPhase.RETURNED
-            change = PreparedChange(cast(list[Write], state.finish()), state.checks, result)
+            change = _TransactionChange(cast(list[Write], state.finish()), state.checks, result, state.question)
             if calls.quiet_pauses(is_shared=reference() is not None, has_drafts=state.has_drafts):
                 state.watch_drafts()
-        _wait_for_late_calls(swarm, calls, reference, state.has_drafts)
+        deadline = time.monotonic() + min(swarm.hub.timeout, _MAX_LATE_CALL_WAIT)
+        _wait_for_late_calls(swarm, calls, reference, state.has_drafts, deadline)
+        if calls.try_unstarted_writes():
+            _wait_for_late_calls(swarm, calls, reference, state.has_drafts, deadline)
         with calls.lock:
             calls.log.phase = _RunPhase.ENDED
-            calls.log.check_complete(calls.unstarted_writes())
+            calls.log.check_complete(calls.unsettled_writes())
             if place := state.changed_draft():
                 raise _unfinished_error(f"a change of the draft of {place}")
             if error := calls.unseen_error():
                 raise error
-        return state.failed_check or change
+        return state.failed_check or dataclasses.replace(change, checks=state.with_late_checks(change.checks))
     except Exception:
         if state.failed_check is None:
             raise
         return state.failed_check
     finally:
-        calls.log.phase = _RunPhase.ENDED
+        calls.close()
 
 
 def _check_not_deferred(result: object, tx: Transaction) -> None:
@@ -281,15 +323,14 @@ def _check_not_deferred(result: object, tx: Transaction) -> None:
 
 
 def _wait_for_late_calls(
-    swarm: Swarm, calls: _Calls, tx: weakref.ref[Transaction], has_drafts: bool
+    swarm: Swarm, calls: _Calls, tx: weakref.ref[Transaction], has_drafts: bool, deadline: float
 ) -> None:
     """Lets the tasks or threads that the function has left behind continue, until they make no more calls."""
     log = calls.log
-    deadline = time.monotonic() + min(swarm.hub.timeout, _MAX_LATE_CALL_WAIT)
     pauses = 0
     while time.monotonic() < deadline:
         finished = log.finished
-        if log.running:
+        if log.running or calls.is_late_writer_running():
             if not swarm.hub._runtime.sleep(_LATE_CALL_POLL_INTERVAL):
                 return
         elif pauses < calls.quiet_pauses(is_shared=tx() is not None, has_drafts=has_drafts):
@@ -301,7 +342,8 @@ def _wait_for_late_calls(
 
 def _run_transaction(
     swarm: Swarm, function: Callable[[Transaction], Any],
-    commit: Callable[[PreparedChange[JSON]], _Returned], attempts: int, patience: float | None = None,
+    commit: Callable[[_TransactionChange], _Returned], attempts: int, patience: float | None = None, *,
+    completes_task: bool = False,
 ) -> _Returned:
     """`commit` must use a new idempotency key for each call, because a failed check uses up its key."""
     if not callable(function):
@@ -311,7 +353,7 @@ def _run_transaction(
     call = _Executor.adapt(function)
     pauses = _conflict_pauses()
     for attempt in range(1, attempts + 1):
-        outcome = _run_once(swarm, call, patience)
+        outcome = _run_once(swarm, call, patience, completes_task=completes_task)
         if isinstance(outcome, HubError):
             failure = outcome
         else:
