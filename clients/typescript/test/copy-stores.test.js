@@ -264,6 +264,37 @@ test("a closing copy whose edit gets no response hands its store and its edit to
   assert.equal(await context.alice.state.get("n"), 1);
 });
 
+test("a store's next copy ignores the late updates of the previous copy's opening", async context => {
+  const {alice, proxy, connect} = context;
+  await alice.state.merge("document", {log: []});
+  const {editAndClose, folder, setOnline} = await storing(context);
+  setOnline(true);
+  await editAndClose();
+  setOnline(false);
+  await editAndClose(draft => draft.value.mine = true);
+  const streams = [];
+  const {url, bodies} = await proxy(async (request, response, ask) => {
+    if (!request.url.includes("/copies/events")) return false;
+    const reply = await ask();
+    streams.push(reply);
+    return reply.pipe(response.writeHead(200, {"content-type": "text/event-stream"}));
+  });
+  const {state} = connect(url, {timeoutMs: 120_000}).bob;
+  // This copy keeps the stream open.
+  await state.copy("other", "counter");
+  const open = () => state.copy("document", "document", {store: folder});
+  streams[0].pause();
+  const first = await open();
+  await alice.state.edit("document", [{op: "append", path: "/log", value: "once"}]);
+  await first.close();
+  const second = await open();
+  const openings = () => bodies("/copies/open").flatMap(body => body.copies).filter(it => it.state_key === "document");
+  await eventually(() => openings().length > 1);
+  streams[0].resume();
+  await second.flush();
+  assert.deepEqual(second.value, {log: ["once"], mine: true});
+});
+
 test("a program whose hub is silent opens its copy, and saves when it runs out of work", async ({proxy}) => {
   const {url} = await proxy(() => true);
   const source = `

@@ -36,6 +36,7 @@ interface EventData extends Update {
 export class Connection {
   readonly requests: RequestLoop;
   hasOpenedCopies = false;
+  private hasLeftCopies = false;
   private readonly running = new AbortController();
   private readonly timeoutMs: number;
   private readonly probe = new BufferingProbe();
@@ -70,7 +71,7 @@ export class Connection {
         this.requests.start(stream);
       },
       onEvent: (event, role) => this.receive(event, role),
-      hasCopies: () => this.sessions.size > 0,
+      hasCopies: () => this.sessions.size > 0 || this.hasLeftCopies,
     };
     try {
       const secret = await this.membership.join();
@@ -92,6 +93,12 @@ export class Connection {
 
   end(reason: unknown): void {
     this.running.abort(reason);
+  }
+
+  /** Like `end`, for a stream that still carries a closed copy. No other tab may go on using it. */
+  endForAllTabs(reason: unknown): void {
+    this.hasLeftCopies = true;
+    this.end(reason);
   }
 
   private readOwnStream(stream: string, signal: AbortSignal): AsyncIterable<ServerEvent> {

@@ -88,10 +88,14 @@ export class CopyLink {
     const opening = connection?.requests.forget(session);
     const stream = connection?.requests.stream;
     if (session.isStored) {
+      // Pending edits pass their ID to the store's next copy, which would take this opening's updates for its own.
+      if (opening && !session.outbox.isOpen && session.state.pending.length > 0) {
+        connection?.endForAllTabs(new Handover("a copy has closed before it had opened"));
+      }
       // A backup may still have edits of this ID, so it is never closed. A hub up to 0.6.0 cannot suspend it, and would
       // keep it open for as long as the stream lasts.
       const isGone = !opening || await this.departures.add({agentId, suspendOn: stream}, id, opening);
-      if (!isGone) connection?.end(new Handover("the hub has not suspended a copy"));
+      if (!isGone) connection?.endForAllTabs(new Handover("the hub has not suspended a copy"));
       return;
     }
     // A read-only copy ends with its stream.
