@@ -52,6 +52,7 @@ const ROUTES = {
   "POST ~/prune": "tasks",
   "GET ~/questions": "questions",
   "POST ~/questions": "question",
+  "POST ~/questions/prune": "questions",
   "GET ~/questions/{question}": "question",
   "POST ~/questions/{question}/answer": "question",
   "GET ~/questions/{question}/changes": "changes",
@@ -92,6 +93,7 @@ const ROUTES = {
   "POST ~/tasks/{task}/requeue": "state",
   "POST ~/tasks/{task}/unassign": "state",
   "GET ~/topology": "revision",
+  "POST ~/trim": "horizon",
 };
 
 // Each name has a route, followed by the fields that lead to the schema. Arrays on the way are entered.
@@ -130,12 +132,15 @@ const RESPONSE_TYPES = {
   TaskClaim: ["POST ~/tasks/{task}/claim"],
   TaskTransition: ["POST ~/tasks/{task}/release"],
   TaskCompletion: ["POST ~/tasks/{task}/complete"],
+  TaskQuestion: ["GET ~/tasks/{task}", "questions"],
+  FailedPart: ["POST ~/tasks/complete", "results", "error", "failed"],
   Reservation: ["POST ~/reservations"],
   MessageRecord: ["GET ~/agents/{agent}/inbox", "messages"],
   Proposal: ["GET ~/proposals/{proposal}"],
   ProposalSummary: ["GET ~/proposals", "proposals"],
   PendingWrite: ["GET ~/proposals/{proposal}", "on_approval"],
   ProposedChange: ["GET ~/questions/{question}/changes", "changes"],
+  ProposedStep: ["GET ~/questions/{question}/changes", "changes", "keys", "diff"],
   Tally: ["POST ~/proposals/{proposal}/votes"],
   Question: ["GET ~/questions/{question}"],
   MemoryEntry: ["GET ~/memory/{namespace}/{key}"],
@@ -145,6 +150,7 @@ const RESPONSE_TYPES = {
   AgentEvent: ["GET ~/agents/{agent}/history", "events"],
   Explanation: ["GET ~/state/{state_key}/explain"],
   RewindReport: ["POST ~/rewind"],
+  TrimReport: ["POST ~/trim"],
   Violation: ["POST ~/rewind", "blocked", "violations"],
   Misfit: ["PUT ~/policy", "misfits"],
   Contribution: ["POST ~/state/{state_key}/sync", "contributions"],
@@ -154,6 +160,8 @@ const RESPONSE_TYPES = {
 
 // Counter amounts have 64 bits. Other integers, such as revisions and durations, fit in a number.
 const WIDE_INTEGERS = new Set(["by", "share", "min", "max", "sum", "amount", "up", "down"]);
+// The numbers of an increment.
+const WIDE_NUMBERS = new Set(["by", "min", "max"]);
 const TIMES = new Set(["not_before", "deadline", "ended_by", "timestamp"]);
 const WIDTH = 120;
 const HEADER = "// Generated from the hub's /openapi.json by `Tools/typescript generate`. Do not edit.\n\n";
@@ -222,7 +230,7 @@ class TypeWriter {
       case "integer":
         return WIDE_INTEGERS.has(field) ? "number | bigint" : "number";
       case "number":
-        return field === "by" ? "number | bigint" : "number";
+        return WIDE_NUMBERS.has(field) ? "number | bigint" : "number";
       case "string":
         return this.isRequest && TIMES.has(field) ? "string | Date" : "string";
       default:
@@ -284,7 +292,8 @@ export function generate(api) {
       Object.entries(table).map(([name, [route, ...fields]]) => [name, fields.reduce(enter, routes[route][part])]));
 
   const opaque = fieldsWhere(isFreeForm, [routes, problem]);
-  // Only the log leaves the structure of this field open. Everywhere else, its names must be converted.
+  // Only the log leaves the structure of these fields open. Everywhere else, their names must be converted.
+  opaque.delete("ask");
   opaque.delete("copies");
   const requests = new TypeWriter("request", resolve(REQUEST_TYPES, "body"), opaque);
   const errors = {Problem: problem, ErrorCode: problem.properties.code};

@@ -1,12 +1,52 @@
-// What proposals and questions have in common: the writes that a decision applies.
+// What proposals and questions have in common: the writes that a decision applies, and the task that they belong to.
 
 import type {Api} from "./api.js";
 import {PreparedWrites} from "./documents/writes.js";
+import {HubError} from "./errors.js";
 import type {Write} from "./generated/requests.js";
+import {currentTask} from "./running-handlers.js";
+import type {TaskReference} from "./tasks.js";
 import type {PreparedChange} from "./transactions/types.js";
 
 /** A change from `state.prepare`, or a list of writes and checks. */
 export type Approval = PreparedChange|ReadonlyArray<Write>;
+
+export interface TaskOption {
+  /**
+   * The task that the question or proposal belongs to. In a worker's handler, the default is the handler's task. Pass
+   * it after your own `tasks.claim`, and in a callback that several handlers share. Pass null for no task.
+   */
+  task?: TaskReference|null;
+}
+
+/**
+ * Calls `send` with the task that the options or the running handler give.
+ * @internal
+ */
+export async function sendWithTask<T>(
+    api: Api, {task: given, name}: TaskOption&{name?: string},
+    send: (task: string|undefined) => Promise<T>): Promise<T> {
+  const task = given === undefined ? currentTask(api.swarm) : typeof given === "number" ? String(given) : given;
+  try {
+    return await send(task ?? undefined);
+  } catch (error) {
+    // An older hub does not know the field. It also could not ask a named question only once.
+    if (name !== undefined || !isTaskFieldUnknown(error)) throw error;
+    return send(undefined);
+  }
+}
+
+/** Only the detail tells this error from that of a task reference which is wrong. */
+function isTaskFieldUnknown(error: unknown): boolean {
+  return error instanceof HubError && error.problem.field === "/task" && error.problem.detail.includes("no such field");
+}
+
+/** @internal */
+export function answerItems(
+    api: Api, onAnswer: Record<string, Approval>|undefined): Record<string, ReadonlyArray<Write>>|undefined {
+  const itemsOf = ([choice, approval]: [string, Approval]) => [choice, approvalItems(api, approval)] as const;
+  return onAnswer && Object.fromEntries(Object.entries(onAnswer).map(itemsOf));
+}
 
 /** @internal */
 export function approvalItems(api: Api, approval: Approval): ReadonlyArray<Write> {

@@ -1,4 +1,5 @@
 import type {AppliedOperation, DocumentConflict, ErrorCode, Problem, TaskRecord, Violation} from "./generated/responses.js";
+import type {Json} from "./json.js";
 import {printable} from "./printable.js";
 
 // The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts.
@@ -30,7 +31,7 @@ export class HubError extends MoaiFlowError {
   readonly status: number;
   readonly code: ErrorCode;
 
-  /** @param problem The hub's problem document (RFC 9457), with details such as `field` or `current`. */
+  /** @param problem The hub's problem document (RFC 9457), with details such as `field` or `failed`. */
   constructor(readonly problem: Problem, request: string) {
     const field = problem.field && !problem.detail.includes(problem.field) ? `${problem.field}: ` : "";
     super(`${problem.status} ${problem.code}: ${field}${problem.detail} (${request})`);
@@ -59,6 +60,18 @@ export class SchemaViolation extends HubError {
   override name = "SchemaViolation";
   readonly key = this.problem.stateKey ?? "";
   readonly violations: readonly Violation[] = this.problem.violations ?? [];
+}
+
+/**
+ * An increment would have left its `min` or `max`, so nothing was written. `problem.failed` lists each part whose bound
+ * or check has failed, with its current value.
+ */
+export class OutOfBounds extends HubError {
+  override name = "OutOfBounds";
+  readonly key = this.problem.stateKey ?? "";
+  readonly path = this.problem.path ?? "";
+  /** The value before the increment. */
+  readonly value: Json|undefined = this.problem.value;
 }
 
 /** The task has finished, but the hub has since removed it and its result. */
@@ -148,6 +161,7 @@ export class UnreachableError extends MoaiFlowError {
 export function errorFor(problem: Problem, request: string): HubError {
   if (problem.code === "unknown_task" && problem.expired) return new TaskExpiredError(problem, request);
   if (problem.code === "merge_conflict") return new MergeConflict(problem, request);
+  if (problem.code === "out_of_bounds") return new OutOfBounds(problem, request);
   if (problem.code === "schema_violation") return new SchemaViolation(problem, request);
   return problem.code === "lease_lost" ? new LeaseLostError(problem, request) : new HubError(problem, request);
 }

@@ -3,13 +3,13 @@ import type {MergeOptions, MergeVersions} from "./documents/types.js";
 import {mergeVersions} from "./documents/writes.js";
 import {hasCode, unlessMissing} from "./errors.js";
 import type {SwarmSettings} from "./generated/requests.js";
-import type {Agent, AgentEvent, MergeOutcome, SwarmStatus} from "./generated/responses.js";
+import type {Agent, AgentEvent, MergeOutcome, SwarmStatus, TrimReport} from "./generated/responses.js";
 import type {Ignorable} from "./ignorable.js";
 import type {Json} from "./json.js";
 import {LockReader} from "./locks.js";
 import {Member} from "./member.js";
 import {MemoryReader} from "./memory.js";
-import {ConnectOptions, DEFAULT_TIMEOUT_MS, ReadOptions, WriteOptions} from "./options.js";
+import {checkDuration, ConnectOptions, DEFAULT_TIMEOUT_MS, ReadOptions, WriteOptions} from "./options.js";
 import {KeyPolicy, setPolicy, SetPolicyOptions} from "./policies.js";
 import {QuestionReader} from "./questions.js";
 import {detectConflicts, Resolution, resolve, StateVersion, Strategy} from "./resolution.js";
@@ -21,6 +21,25 @@ import {openFolder, targetFor} from "./transport/folder.js";
 import {Tokens} from "./transport/tokens.js";
 import {Transport} from "./transport/transport.js";
 import {VoteReader} from "./votes.js";
+
+const TRIM_TIMEOUT_MS = 30 * 60_000;
+
+export interface DeleteSwarmOptions extends WriteOptions {
+  /** Also revokes the stored tokens that name the swarm. Otherwise they would work for a new swarm of that name. */
+  revokeTokens?: boolean;
+}
+
+/** Both lists are undefined if the hub is 0.7.0 or older, or if its response was lost. */
+export interface SwarmDeletion {
+  /** The IDs of the stored tokens that still name the swarm. */
+  tokens?: string[];
+  revokedTokens?: string[];
+}
+
+export interface TrimOptions extends ReadOptions {
+  /** How long to wait for the report. The default is 30 minutes. */
+  timeoutMs?: number;
+}
 
 /** A client for a hub, or for several hubs of one cluster. Use one client for your whole program. */
 export class Hub {
@@ -89,14 +108,22 @@ export class Hub {
     return this.swarm(name);
   }
 
-  /** Deletes a swarm with all its history. */
-  async deleteSwarm(name: string, options: WriteOptions = {}): Promise<void> {
+  /** Deletes a swarm with all its history, and reports its stored tokens. */
+  deleteSwarm<Expected = unknown>(name: string, options?: DeleteSwarmOptions):
+      Promise<Ignorable<SwarmDeletion, Expected>>;
+  deleteSwarm(name: string, options?: DeleteSwarmOptions): Promise<SwarmDeletion>;
+  async deleteSwarm(name: string, {revokeTokens, ...call}: DeleteSwarmOptions = {}): Promise<SwarmDeletion> {
     let wasRetried = false;
+    // An older hub does not know the parameter.
+    const query = {revokeTokens: revokeTokens || undefined};
+    const delivery = {...call, onUncertain: () => wasRetried = true};
     try {
-      await new Api(this.transport, name).call("DELETE ~", {}, {...options, onUncertain: () => wasRetried = true});
+      const {tokens, revokedTokens} = await new Api(this.transport, name).call("DELETE ~", {query}, delivery);
+      return {tokens, revokedTokens};
     } catch (error) {
       // A hub that has restarted does not remember that it deleted the swarm.
       if (!wasRetried || !hasCode(error, "unknown_swarm")) throw error;
+      return {};
     }
   }
 
@@ -166,6 +193,15 @@ export class Swarm {
   setPolicy(policy: KeyPolicy, options?: SetPolicyOptions): Promise<string[]>;
   setPolicy(policy: KeyPolicy, options: SetPolicyOptions = {}): Promise<string[]> {
     return setPolicy(this.api, policy, options);
+  }
+
+  /**
+   * Erases the swarm's history, and keeps its current values. Returns what remains. It needs the admin role, and can
+   * take minutes. The client does not retry it, because a second trim would also erase newer history.
+   */
+  async trim({signal, timeoutMs = TRIM_TIMEOUT_MS}: TrimOptions = {}): Promise<TrimReport> {
+    checkDuration("timeoutMs", timeoutMs, 1);
+    return this.api.call("POST ~/trim", {}, {signal, timeoutMs, isUrgent: true, isSentOnce: true});
   }
 
   /** Returns the topology with one page of its agents. With `from` and `to`, returns the path between two agents. */

@@ -1,4 +1,4 @@
-export {Approval} from "./approvals.js";
+export {Approval, TaskOption} from "./approvals.js";
 export {BindOptions, TextField} from "./copy/binding/field.js";
 export {CopyChange} from "./copy/changes.js";
 export {AppendOptions, Draft, ReadOnlyCopy, SynchronizedCopy, UnsentEdits} from "./copy/copy.js";
@@ -13,7 +13,7 @@ export {Frozen} from "./copy/values/frozen.js";
 export * from "./documents/types.js";
 export {EditRejectedError, MergeConflict, SchemaViolation, TaskExpiredError, TaskNotCompletedError} from "./errors.js";
 export {HubError, LeaseLostError, MoaiFlowError, NotTheHubError, UnreachableError} from "./errors.js";
-export {StoreError, StoreErrorCode} from "./errors.js";
+export {OutOfBounds, StoreError, StoreErrorCode} from "./errors.js";
 export * from "./generated/requests.js";
 export * from "./generated/responses.js";
 export * from "./hub.js";

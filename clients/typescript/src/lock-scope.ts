@@ -11,6 +11,8 @@ interface Scopes {
   block: readonly string[];
   /** What a worker that starts here would run in. Undefined inside a handler, or a block with an explicit scope. */
   enclosure?: Enclosure;
+  /** Whether the code serves the whole program, although a handler may have started it. */
+  isShared?: boolean;
 }
 
 /** The blocks around a worker. Its handlers share their locks. */
@@ -43,9 +45,19 @@ export function runInBlockScope<T>(
     block: readonly string[], request: {files?: readonly string[], scope?: unknown}, body: () => T): T {
   // These scopes can start with another task's token, under which a handler would wait for its own task's files.
   const outer = current?.getStore();
-  if (request.scope || (outer && !outer.enclosure)) return run({handler: outer?.handler, block}, body);
+  if (request.scope || (outer && !outer.enclosure)) return run({...outer, block, enclosure: undefined}, body);
   const hasFiles = currentEnclosure().hasFiles || Boolean(request.files?.length);
   return run({block, enclosure: {block, hasFiles}}, body);
+}
+
+/** For a loop that calls the listeners of all handlers. They must not count as part of the task that started it. */
+export function runAsSharedWork<T>(body: () => T): T {
+  const outer = current?.getStore();
+  return outer ? run({...outer, isShared: true}, body) : body();
+}
+
+export function isSharedWork(): boolean {
+  return current?.getStore()?.isShared ?? false;
 }
 
 function run<T>(scopes: Scopes, body: () => T): T {

@@ -99,7 +99,8 @@ export class Member {
   /**
    * Claims tasks and runs `handler` for each, until `options.signal` is aborted. The worker renews leases, batches its
    * claims and completions, and outlasts a hub's restart and a token function that has no valid token. It rejects if
-   * its first claim fails, or if the hub refuses a claim, for example because a fixed token was revoked.
+   * its first claim fails, or if the hub refuses a claim, for example because a fixed token was revoked. While the
+   * swarm is over its quota, it keeps trying.
    */
   async work<Payload = Json>(handler: Handler<Payload>, options: WorkOptions<Payload> = {}): Promise<WorkSummary> {
     requireNode("work");

@@ -1,14 +1,22 @@
 import {Api, paginate, split} from "./api.js";
-import {Approval, approvalItems, logWarning} from "./approvals.js";
+import {answerItems, Approval, logWarning, sendWithTask, TaskOption} from "./approvals.js";
 import {unlessMissing} from "./errors.js";
 import type {ProposedChange, Question} from "./generated/responses.js";
 import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
 import type {Fields, Result} from "./route-types.js";
 
-export interface AskOptions extends Fields<"POST ~/questions", "question"|"onAnswer"> {
+export interface QuestionOptions extends
+    Omit<Fields<"POST ~/questions", "question"|"onAnswer"|"task"|"waitMs">, keyof WriteOptions> {
+  /**
+   * Names the question within its task, which you must hold. A later attempt that asks under this name gets the first
+   * question or its outcome, whatever its own text and writes are. Cancelling the task withdraws the question.
+   */
+  name?: string;
   /** By choice, what to apply atomically with that answer, unless one of its checks fails by then. */
   onAnswer?: Record<string, Approval>;
 }
+
+export interface AskOptions extends QuestionOptions, TaskOption, WaitOptions, WriteOptions {}
 
 export interface AnswerOptions extends WriteOptions {
   /**
@@ -63,10 +71,9 @@ export class Questions extends QuestionReader {
   /** Asks a person. With `waitMs`, waits for the answer. The question stays open if the wait ends or is aborted. */
   async ask(question: string, options: AskOptions = {}): Promise<Result<"POST ~/questions">> {
     const [call, {waitMs, ...fields}] = split(options);
-    const itemsOf = ([choice, approval]: [string, Approval]) => [choice, approvalItems(this.api, approval)] as const;
-    const onAnswer = fields.onAnswer && Object.fromEntries(Object.entries(fields.onAnswer).map(itemsOf));
-    const parts = {body: {...fields, onAnswer, question, agentId: this.agentId}};
-    const asked = logWarning(this.api, await this.api.call("POST ~/questions", parts, call));
+    const body = {...fields, onAnswer: answerItems(this.api, fields.onAnswer), question, agentId: this.agentId};
+    const send = (task: string|undefined) => this.api.call("POST ~/questions", {body: {...body, task}}, call);
+    const asked = logWarning(this.api, await sendWithTask(this.api, options, send));
     if (!waitMs || asked.state !== "open") return asked;
     const ended = await this.wait(asked.id, options);
     return asked.warning ? {...ended, warning: asked.warning} : ended;

@@ -1,14 +1,19 @@
 // Tells which call of a worker's handler the current code belongs to.
 
-import {handlerScope, runInHandlerScope} from "./lock-scope.js";
+import {handlerScope, isSharedWork, runInHandlerScope} from "./lock-scope.js";
 
 /** Identifies one call of a handler. It is the call's lock scope, which is compared by identity. */
 export type RunningHandler = readonly string[];
 
-const running = new WeakSet<RunningHandler>();
+interface HandledTask {
+  swarm: string|undefined;
+  id: string;
+}
 
-export async function runAsHandler<T>(scope: RunningHandler, handler: () => T): Promise<Awaited<T>> {
-  running.add(scope);
+const running = new WeakMap<RunningHandler, HandledTask>();
+
+export async function runAsHandler<T>(scope: RunningHandler, task: HandledTask, handler: () => T): Promise<Awaited<T>> {
+  running.set(scope, task);
   try {
     return await runInHandlerScope(scope, handler);
   } finally {
@@ -24,4 +29,11 @@ export function isRunning(handler: RunningHandler): boolean {
 export function currentHandler(): RunningHandler|undefined {
   const scope = handlerScope();
   return scope && isRunning(scope) ? scope : undefined;
+}
+
+/** The ID of the current handler's task, if that task is in this swarm. */
+export function currentTask(swarm: string|undefined): string|undefined {
+  const scope = isSharedWork() ? undefined : handlerScope();
+  const task = scope && running.get(scope);
+  return task?.swarm === swarm ? task?.id : undefined;
 }

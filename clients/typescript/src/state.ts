@@ -333,7 +333,7 @@ export class State extends StateReader {
    */
   transact<T>(change: TransactionFunction<T, HubTransaction>, options: TransactOptions = {}): Promise<T> {
     const {lease, signal} = options;
-    return runTransaction(this.api, change, options, async ({writes, checks, result}) => {
+    return runTransaction(this.api, "writes", change, options, async ({writes, checks, result}) => {
       if (writes.length > 0) await this.batch(writes, {checks: unlessEmpty(checks), lease, signal});
       return result;
     });
@@ -341,7 +341,7 @@ export class State extends StateReader {
 
   /** Runs `change` like `transact`, but commits nothing. Put the returned change to a vote or to a person. */
   prepare<T>(change: TransactionFunction<T, HubTransaction>, options: PrepareOptions = {}): Promise<PreparedChange<T>> {
-    return runTransaction(this.api, change, options, async prepared => prepared);
+    return runTransaction(this.api, "writes", change, options, async prepared => prepared);
   }
 
   /** Applies or discards a rejected document write. Settling another agent's write requires the admin role. */

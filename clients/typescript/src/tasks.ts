@@ -1,4 +1,5 @@
 import {Api, CLEANUP, paginate, paginateBack, pathOfLease, split} from "./api.js";
+import {answerItems} from "./approvals.js";
 import {noteCompletion} from "./completion-watch.js";
 import {PreparedWrites} from "./documents/writes.js";
 import {errorFor, hasCode, HubError, TaskExpiredError, TaskNotCompletedError} from "./errors.js";
@@ -7,6 +8,7 @@ import type {Problem, TaskClaim, TaskCompletion, TaskEvent} from "./generated/re
 import type {TaskRecord, TaskState, TaskTransition} from "./generated/responses.js";
 import type {Json} from "./json.js";
 import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
+import type {QuestionOptions} from "./questions.js";
 import type {Fields, Result} from "./route-types.js";
 import {currentTraceContext} from "./tracing.js";
 import {runTransaction, unlessEmpty} from "./transactions/transact.js";
@@ -24,8 +26,20 @@ export type ClaimOptions = Fields<"POST ~/tasks/claim">;
 export type TakeOptions = Fields<"POST ~/tasks/{task}/claim">;
 export type CompletionOutcome = TaskCompletion|HubError;
 export type FailOptions = Fields<"POST ~/tasks/{task}/fail", "token"|"reason">;
+export type PruneOptions = Fields<"POST ~/prune", "endedBy">;
 /** @internal */
 export type CompletionClaim = NonNullable<Fields<"POST ~/tasks/complete">["claim"]>;
+
+export interface CompletionAsk {
+  /** A question to a person, which is asked atomically with the completion. */
+  ask?: QuestionOptions&{question: string};
+}
+
+/** The numbers of removed items. */
+export interface PruneReport {
+  tasks: number;
+  questions: number;
+}
 
 const FINISHED: readonly TaskState[] = ["completed", "dead", "cancelled"];
 
@@ -151,15 +165,15 @@ export class Tasks extends TaskReader {
   }
 
   /**
-   * Completes a task. Its `result`, `writes` and `messages` take effect atomically, and only once per token. If one of
-   * the `checks` fails, it rejects with `check_failed`, and you still hold the task.
+   * Completes a task. Its `result`, `writes`, `messages` and `ask` take effect atomically, and only once per token. If
+   * one of the `checks` fails, it rejects with `check_failed`, and you still hold the task.
    */
-  async complete(token: string, options: Fields<"POST ~/tasks/{task}/complete", "token"> = {}):
+  async complete(token: string, options: Fields<"POST ~/tasks/{task}/complete", "token"|"ask">&CompletionAsk = {}):
       Promise<TaskCompletion> {
     const [call, fields] = split(options);
     const prepared = new PreparedWrites(this.api, fields.writes);
-    const parts = {path: pathOfLease(token), body: {...fields, writes: prepared.writes, token, agentId: this.agentId}};
-    const sent = this.api.call("POST ~/tasks/{task}/complete", parts, call);
+    const body = {...fields, writes: prepared.writes, ask: this.askOf(fields), token, agentId: this.agentId};
+    const sent = this.api.call("POST ~/tasks/{task}/complete", {path: pathOfLease(token), body}, call);
     noteCompletion(token, sent.then(() => true));
     const completed = await sent;
     prepared.remember(completed.keys);
@@ -173,14 +187,16 @@ export class Tasks extends TaskReader {
   completeWith<T>(token: string, change: TransactionFunction<T, HubTransaction>, options: CompleteWithOptions = {}):
       Promise<T> {
     const {messages, signal} = options;
-    return runTransaction(this.api, change, options, async ({writes, checks, result}) => {
-      await this.complete(token, {result, writes: unlessEmpty(writes), checks: unlessEmpty(checks), messages, signal});
+    return runTransaction(this.api, "completion", change, options, async ({writes, checks, result}, ask) => {
+      const completion = {result, writes: unlessEmpty(writes), checks: unlessEmpty(checks), messages, ask};
+      await this.complete(token, {...completion, signal});
       return result;
     });
   }
 
   /** Completes up to 1,000 tasks in one request. Returns the result or the error of each, in order. Needs hub 0.3. */
-  async completeMany(completions: readonly Completion[], options: WriteOptions = {}): Promise<CompletionOutcome[]> {
+  async completeMany(completions: ReadonlyArray<Omit<Completion, "ask">&CompletionAsk>, options: WriteOptions = {}):
+      Promise<CompletionOutcome[]> {
     return (await this.completeAndClaim(completions, undefined, options)).outcomes;
   }
 
@@ -188,10 +204,11 @@ export class Tasks extends TaskReader {
    * The claim follows the completions in the same commit, even if they fail.
    * @internal
    */
-  async completeAndClaim(completions: readonly Completion[], claim: CompletionClaim|undefined, options: WriteOptions):
-      Promise<{outcomes: CompletionOutcome[], tasks: TaskClaim[]}> {
+  async completeAndClaim(
+      completions: ReadonlyArray<Omit<Completion, "ask">&CompletionAsk>, claim: CompletionClaim|undefined,
+      options: WriteOptions): Promise<{outcomes: CompletionOutcome[], tasks: TaskClaim[]}> {
     const prepared = completions.map(completion => new PreparedWrites(this.api, completion.writes));
-    const items = completions.map((completion, index) => ({...completion, writes: prepared[index]?.writes}));
+    const items = completions.map((each, index) => ({...each, writes: prepared[index]?.writes, ask: this.askOf(each)}));
     const body = {completions: items, claim, agentId: this.agentId};
     const sent = this.api.call("POST ~/tasks/complete", {body}, options);
     completions.forEach(({token}, index) => noteCompletion(token, sent.then(({results}) => !results[index]?.error)));
@@ -237,10 +254,23 @@ export class Tasks extends TaskReader {
     return this.api.call("POST ~/tasks/{task}/notes", parts, options);
   }
 
+  /** With `questions: true`, also removes the questions that ended by that time, and returns both counts. */
+  prune<Asked extends boolean>(endedBy: Date|string, options: PruneOptions&{questions: Asked}):
+      Promise<Asked extends true? PruneReport : number>;
   /** Removes the finished tasks that ended by a time, but dead tasks only with `dead`. Returns the count. */
-  async prune(endedBy: Date|string, options: Fields<"POST ~/prune", "endedBy"> = {}): Promise<number> {
-    const [call, fields] = split(options);
-    return (await this.api.call("POST ~/prune", {body: {...fields, endedBy, agentId: this.agentId}}, call)).tasks;
+  prune(endedBy: Date|string, options?: PruneOptions): Promise<number>;
+  async prune(endedBy: Date|string, options: PruneOptions&{questions?: boolean} = {}): Promise<PruneReport|number> {
+    const [call, {questions: withQuestions, ...fields}] = split(options);
+    const body = {endedBy, dryRun: fields.dryRun, agentId: this.agentId};
+    // Questions go first, so that an older hub refuses the call before it has removed anything.
+    const idempotencyKey = call.idempotencyKey && `${call.idempotencyKey}/questions`;
+    const pruned = withQuestions && await this.api.call("POST ~/questions/prune", {body}, {...call, idempotencyKey});
+    const {tasks} = await this.api.call("POST ~/prune", {body: {...fields, ...body}}, call);
+    return pruned ? {tasks, questions: pruned.questions} : tasks;
+  }
+
+  private askOf({ask}: CompletionAsk): Completion["ask"] {
+    return ask && {...ask, onAnswer: answerItems(this.api, ask.onAnswer)};
   }
 
   private async giveBack(tasks: readonly TaskClaim[]): Promise<void> {

@@ -1,5 +1,5 @@
 import {Api, paginate, split} from "./api.js";
-import {Approval, approvalItems, logWarning} from "./approvals.js";
+import {Approval, approvalItems, logWarning, sendWithTask, TaskOption} from "./approvals.js";
 import {unlessMissing} from "./errors.js";
 import type {Proposal, ProposalSummary, ProposedChange, Tally} from "./generated/responses.js";
 import {stringifyCanonical} from "./json.js";
@@ -10,7 +10,7 @@ import type {Fields, Result} from "./route-types.js";
 
 export type Vote = "for"|"against"|"abstain";
 
-export interface ProposeOptions extends Fields<"POST ~/proposals", "body"|"onApproval"> {
+export interface ProposeOptions extends Fields<"POST ~/proposals", "body"|"onApproval"|"task">, TaskOption {
   /** Applied atomically with an approval, unless one of its checks fails by then. */
   onApproval?: Approval;
 }
@@ -61,8 +61,9 @@ export class Votes extends VoteReader {
   async propose(body: unknown, options: ProposeOptions = {}): Promise<Result<"POST ~/proposals">> {
     const [call, fields] = split(options);
     const onApproval = fields.onApproval && approvalItems(this.api, fields.onApproval);
-    const parts = {body: {...fields, onApproval, body, agentId: this.agentId}};
-    return logWarning(this.api, await this.api.call("POST ~/proposals", parts, call));
+    const proposal = {...fields, onApproval, body, agentId: this.agentId};
+    const send = (task: string|undefined) => this.api.call("POST ~/proposals", {body: {...proposal, task}}, call);
+    return logWarning(this.api, await sendWithTask(this.api, options, send));
   }
 
   /** Casts or changes this agent's vote. */

@@ -125,6 +125,8 @@ export class Worker<Payload> {
         claimed = tasks;
         expectsMore ||= busy === 0 && awaitsOwnFiles;
       } catch (error) {
+        // The swarm is far over its quota, which can end without any change to this program.
+        hasReachedHub ||= hasCode(error, "over_limit");
         if (!hasReachedHub || !mayRecover(error)) throw error;
         if (!outage) this.api.transport.warn(`cannot claim tasks, retrying: ${String(error)}`);
         outage ??= new Backoff(Infinity, signal);
@@ -230,7 +232,7 @@ export class Worker<Payload> {
       const returned = await this.handler(job);
       return isTransactionFunction(returned) ? this.completeWith(job, returned, controller, slot) : returned;
     };
-    const run = () => runAsHandler(scope, () => runTraced(job, finish));
+    const run = () => runAsHandler(scope, {swarm: this.api.swarm, id: job.id}, () => runTraced(job, finish));
     return runGuarded(run, cause => {
       this.report(cause, job);
       this.watchdog.failAtExit({...this.failure(job, cause), token: job.lease.token});
@@ -249,10 +251,11 @@ export class Worker<Payload> {
       return change(tx);
     };
     let commits = 0;
-    await runTransaction(this.api, run, {signal}, async ({writes, checks, result}) => {
+    await runTransaction(this.api, "completion", run, {signal}, async ({writes, checks, result}, ask) => {
       const completion = {
         token,
         result,
+        ask,
         writes: unlessEmpty([...pushed.writes, ...job.writes.splice(0), ...writes]),
         checks: unlessEmpty(checks),
         messages: unlessEmpty([...pushed.messages, ...job.messages.splice(0)]),

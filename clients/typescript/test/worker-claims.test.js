@@ -186,3 +186,14 @@ test("a claim with a capability takes only the tasks that need it", async ({alic
   await alice.tasks.addPlan(["review", "test"].map(payload => ({payload, requiredCapabilities: [payload]})));
   assert.deepEqual((await bob.tasks.claim({count: 2, capability: "test"})).map(task => task.payload), ["test"]);
 });
+
+test("a worker keeps claiming while its swarm is over its quota, also at its start", async context => {
+  let refusals = 3;
+  const problem = JSON.stringify({code: "over_limit", detail: "the swarm is over its quota"});
+  const {url} = await context.proxy((request, response) => {
+    return request.url.endsWith("/claim") && refusals-- > 0 && response.writeHead(503).end(problem);
+  });
+  await context.alice.tasks.add(1);
+  const {completed} = await context.connect(url, {patienceMs: 0}).bob.work(() => {}, {stopWhenIdle: true});
+  assert.deepEqual([completed, context.warnings.length], [1, 1]);
+});

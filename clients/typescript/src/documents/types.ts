@@ -42,8 +42,13 @@ export type DocumentEdit =
     /** Moves a section before or after the section with another heading. */
     | {op: "move", path?: string, section: string, before: string, after?: never}
     | {op: "move", path?: string, section: string, after: string, before?: never}
-    /** Adds `by`, or else 1, to a number or to a string such as "0.25" or "PT1.5S". An absent value counts as 0. */
-    | {op: "increment", path?: string, by?: number|bigint|string}
+    /**
+     * Adds `by`, or else 1, to a number or to a string such as "0.25" or "PT1.5S". An absent value counts as 0. If the
+     * result would be below `min` or above `max`, the whole write rejects with `OutOfBounds`. With a bound and without
+     * a path, it also adds an integer to a counter.
+     */
+    | {op: "increment", path?: string, by?: number|bigint|string,
+       min?: number|bigint|string, max?: number|bigint|string}
     /** Replaces a text that occurs exactly once in the string at the path. */
     | {op: "replace_text", path?: string, section?: string, old: string, new: string};
 // clang-format on

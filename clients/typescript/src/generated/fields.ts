@@ -46,6 +46,7 @@ export const MARKERS = {
   "POST ~/prune": "tasks",
   "GET ~/questions": "questions",
   "POST ~/questions": "question",
+  "POST ~/questions/prune": "questions",
   "GET ~/questions/{question}": "question",
   "POST ~/questions/{question}/answer": "question",
   "GET ~/questions/{question}/changes": "changes",
@@ -86,6 +87,7 @@ export const MARKERS = {
   "POST ~/tasks/{task}/requeue": "state",
   "POST ~/tasks/{task}/unassign": "state",
   "GET ~/topology": "revision",
+  "POST ~/trim": "horizon",
 };
 
 /** Fields that hold the application's JSON. */

@@ -88,6 +88,8 @@ export type EditFields = {
   before?: string;
   by?: number | bigint | string;
   from?: string;
+  max?: number | bigint | string;
+  min?: number | bigint | string;
   new?: string;
   old?: unknown;
   op: "set" | "remove" | "append" | "insert" | "move" | "increment" | "replace_text";
@@ -130,6 +132,17 @@ export interface OutgoingMessage {
 }
 
 export interface Completion {
+  ask?: {
+    choices?: ReadonlyArray<string>;
+    default?: string;
+    name?: string;
+    onAnswer?: Record<string, ReadonlyArray<Write>>;
+    person?: string;
+    question: string;
+    role?: string;
+    task?: string;
+    timeoutMs?: number;
+  };
   checks?: ReadonlyArray<Check>;
   messages?: ReadonlyArray<OutgoingMessage>;
   result?: unknown;

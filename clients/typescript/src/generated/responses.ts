@@ -287,6 +287,7 @@ export interface TaskRecord {
   payload: Json;
   plan?: string;
   priority: TaskPriority;
+  questions?: Array<TaskQuestion>;
   readyAt?: string;
   requiredCapabilities: Array<string>;
   result?: Json;
@@ -334,6 +335,25 @@ export interface TaskCompletion {
   keys?: Array<KeyResult>;
   revision: number;
   state: TaskState;
+}
+
+export interface TaskQuestion {
+  answer?: string;
+  answeredBy?: string;
+  applied?: boolean;
+  askedAt: string;
+  endedAt?: string;
+  id: string;
+  name: string;
+  state: "open" | "answered" | "expired" | "withdrawn";
+}
+
+export interface FailedPart {
+  base?: string;
+  path: string;
+  stateKey: string;
+  value?: Json;
+  valueBytes?: number;
 }
 
 export interface Reservation {
@@ -400,6 +420,8 @@ export interface Proposal {
   participation?: string | Array<number>;
   reason?: string;
   revision: number;
+  task?: string;
+  taskCancelled?: boolean;
   threshold?: string | Array<number>;
   timeoutMs: number;
   votes: Array<{
@@ -441,6 +463,8 @@ export interface ProposalSummary {
   participation?: string | Array<number>;
   reason?: string;
   revision: number;
+  task?: string;
+  taskCancelled?: boolean;
   threshold?: string | Array<number>;
   timeoutMs: number;
   votesAgainst: number;
@@ -474,9 +498,19 @@ export interface ProposedChange {
   applies: boolean;
   choice?: string;
   hash?: string;
-  keys: Array<{diff: Array<DocumentChange>; stateKey: string}>;
+  keys: Array<{diff: Array<ProposedStep>; stateKey: string}>;
   needsPerson?: boolean;
   reason?: string;
+}
+
+export interface ProposedStep {
+  idPath?: string;
+  index?: number;
+  line?: number;
+  new?: Json;
+  old?: Json;
+  path: string;
+  section?: string;
 }
 
 export interface Tally {
@@ -504,6 +538,7 @@ export interface Question {
   default?: string;
   endedAt?: string;
   id: string;
+  name?: string;
   onAnswer: Record<string, Array<PendingWrite>>;
   person?: string;
   question: string;
@@ -511,6 +546,8 @@ export interface Question {
   revision: number;
   role?: string;
   state: "open" | "answered" | "expired" | "withdrawn";
+  task?: string;
+  taskCancelled?: boolean;
   timeoutMs: number;
 }
 
@@ -698,6 +735,16 @@ export interface RewindReport {
   unchanged: Array<string>;
 }
 
+export interface TrimReport {
+  endedQuestions?: Array<string>;
+  entries: number;
+  horizon: number;
+  keptConflicts: Array<{agentId: string; id: number; keys: Array<string>}>;
+  openProposals: Array<string>;
+  openQuestions: Array<string>;
+  swarm: string;
+}
+
 export interface Violation {message: string; path: string; rule: string}
 
 export interface Misfit {stateKey: string; violations: Array<Violation>}
@@ -716,6 +763,7 @@ export interface LogEntry {
   agentId: string;
   appendedAt: string;
   approvedWrites?: Array<PendingWrite>;
+  ask?: Record<string, Json>;
   became: string;
   changes?: Array<Json>;
   checks?: Array<{revision: number; stateKey: string}>;
@@ -808,6 +856,7 @@ export interface LogOutcome {
     decision?: string;
     detail: string;
     expired?: boolean;
+    failed?: Array<FailedPart>;
     head?: number;
     held?: string;
     holds?: string;
@@ -835,6 +884,7 @@ export interface LogOutcome {
     to?: string;
     token?: string;
     until?: string | null;
+    value?: Json;
     violations?: Array<Violation>;
     what?: string;
     why?: string;
@@ -863,6 +913,7 @@ export interface Problem {
   decision?: string;
   detail: string;
   expired?: boolean;
+  failed?: Array<FailedPart>;
   field?: string;
   head?: number;
   held?: string;
@@ -917,6 +968,7 @@ export interface Problem {
   token?: string;
   type: string;
   until?: string | null;
+  value?: Json;
   violations?: Array<Violation>;
   what?: string;
   why?: string;
@@ -977,6 +1029,7 @@ export type ErrorCode =
   | "not_supported"
   | "not_validated"
   | "not_yours"
+  | "out_of_bounds"
   | "out_of_order"
   | "outcome_unknown"
   | "over_limit"

@@ -105,7 +105,14 @@ export interface Routes {
       misfitsIncomplete?: boolean;
     };
   };
-  "DELETE ~": {query: {agentId?: string}; response: {deleted: boolean}};
+  "DELETE ~": {
+    query: {agentId?: string; revokeTokens?: boolean};
+    response: {
+      deleted: boolean;
+      revokedTokens: Array<string>;
+      tokens: Array<string>;
+    };
+  };
   "GET ~/agents": {
     query: {
       after?: string;
@@ -403,6 +410,7 @@ export interface Routes {
       onApproval?: ReadonlyArray<Requests.Write>;
       options?: ReadonlyArray<string>;
       participation?: string | ReadonlyArray<number>;
+      task?: string;
       threshold?: string | ReadonlyArray<number>;
       timeoutMs?: number;
     };
@@ -444,6 +452,8 @@ export interface Routes {
       participation?: string | Array<number>;
       reason?: string;
       revision: number;
+      task?: string;
+      taskCancelled?: boolean;
       threshold?: string | Array<number>;
       timeoutMs: number;
       votes: Array<{
@@ -502,10 +512,12 @@ export interface Routes {
       agentId?: string;
       choices?: ReadonlyArray<string>;
       default?: string;
+      name?: string;
       onAnswer?: Record<string, ReadonlyArray<Requests.Write>>;
       person?: string;
       question: string;
       role?: string;
+      task?: string;
       timeoutMs?: number;
       waitMs?: number;
     };
@@ -520,6 +532,7 @@ export interface Routes {
       default?: string;
       endedAt?: string;
       id: string;
+      name?: string;
       onAnswer: Record<string, Array<Responses.PendingWrite>>;
       person?: string;
       question: string;
@@ -527,9 +540,15 @@ export interface Routes {
       revision: number;
       role?: string;
       state: "open" | "answered" | "expired" | "withdrawn";
+      task?: string;
+      taskCancelled?: boolean;
       timeoutMs: number;
       warning?: string;
     };
+  };
+  "POST ~/questions/prune": {
+    body: {agentId?: string; dryRun?: boolean; endedBy: string | Date};
+    response: {questions: number};
   };
   "GET ~/questions/{question}": {
     path: {question: string};
@@ -882,6 +901,7 @@ export interface Routes {
           decision?: string;
           detail: string;
           expired?: boolean;
+          failed?: Array<Responses.FailedPart>;
           field?: string;
           head?: number;
           held?: string;
@@ -911,6 +931,7 @@ export interface Routes {
           to?: string;
           token?: string;
           until?: string | null;
+          value?: Json;
           violations?: Array<Responses.Violation>;
           what?: string;
           why?: string;
@@ -985,6 +1006,17 @@ export interface Routes {
     path: {task: string};
     body: {
       agentId?: string;
+      ask?: {
+        choices?: ReadonlyArray<string>;
+        default?: string;
+        name?: string;
+        onAnswer?: Record<string, ReadonlyArray<Requests.Write>>;
+        person?: string;
+        question: string;
+        role?: string;
+        task?: string;
+        timeoutMs?: number;
+      };
       checks?: ReadonlyArray<Requests.Check>;
       messages?: ReadonlyArray<Requests.OutgoingMessage>;
       result?: unknown;
@@ -1069,4 +1101,5 @@ export interface Routes {
       topology: {center?: string; kind: string; width: number};
     };
   };
+  "POST ~/trim": {response: Responses.TrimReport};
 }

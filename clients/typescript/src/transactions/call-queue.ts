@@ -65,9 +65,9 @@ export class CallQueue {
   }
 
   /** A write that starts after the function has returned fails the run, because more writes may follow it. */
-  write<T>(method: string, key: string, action: Action<T>): Promise<T> {
+  write<T>(method: string, subject: string, action: Action<T>): Promise<T> {
     if (this.phase === "ended" && !this.failure) return Promise.reject(endedError());
-    if (this.phase === "returned") this.fail(lateError(`tx.${method}("${String(key)}")`));
+    if (this.phase === "returned") this.fail(lateError(`tx.${method}("${String(subject)}")`));
     return this.enqueue(action, error => this.fail(error));
   }
 

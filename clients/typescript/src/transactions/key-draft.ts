@@ -2,8 +2,9 @@ import type {Drafting} from "../copy/values/drafting.js";
 import {isContainer, isEqual, Maybe} from "../copy/values/tree.js";
 import type {Check, EditFields, Write} from "../generated/requests.js";
 import type {Json} from "../json.js";
+import {Bounds, hasBounds, isWithin, outOfBounds} from "./bounds.js";
 import {isIndex, isItemId, partAt, Path, place, pointerOf, startsWith} from "./paths.js";
-import {Amount, isInteger, sum} from "./sums.js";
+import {Amount, isInteger, printedSum, sum} from "./sums.js";
 
 /** A part as the hub has returned it. */
 export interface Fetched {
@@ -17,12 +18,18 @@ interface OpenedPart extends Fetched {
   value: unknown;
 }
 
+interface Increment extends Bounds {
+  op: "increment";
+  path: Path;
+  by: Amount;
+}
+
 /** An edit that the hub can apply to any value, so that it needs no check. */
 type Addition = {
   op: "append",
   path: Path,
   value: Json
-}|{op: "increment", path: Path, by: Amount};
+}|Increment;
 
 /** An initial value, or a missing object above it. It is not written unless it changes. */
 interface Placeholder {
@@ -123,8 +130,8 @@ export class KeyDraft {
     this.add({op: "append", path, value: this.drafting.finish(value, null)});
   }
 
-  increment(path: Path, by: Amount): void {
-    this.add({op: "increment", path, by});
+  increment(path: Path, by: Amount, bounds: Bounds = {}): void {
+    this.add({op: "increment", path, by, ...(hasBounds(bounds) && bounds)});
   }
 
   /** Returns undefined if nothing has changed. Throws a `TypeError` if a draft is not JSON. */
@@ -137,8 +144,8 @@ export class KeyDraft {
       ...unchecked.map(edit => ({...edit, path: pointerOf(edit.path)})),
     ];
     if (edits.length === 0) return undefined;
-    const ops = edits.flatMap(({op, path, by}: EditFields) => {
-      return op === "increment" && path === "" && isInteger(by) ? [{op, by}] : [];
+    const ops = edits.flatMap(({op, path, by, ...bounds}: EditFields) => {
+      return op === "increment" && path === "" && isInteger(by) && !hasBounds(bounds) ? [{op, by}] : [];
     });
     return ops.length === edits.length ? {stateKey, ops} : {stateKey, edits};
   }
@@ -160,16 +167,22 @@ export class KeyDraft {
     } else if (edit.op === "append") {
       this.appendInPlace(path, edit.value);
     } else {
-      const current = this.valueAt(path);
-      const total = sum(current, edit.by);
-      if (total === undefined) {
-        throw new TypeError(
-            `cannot add ${edit.by} to ${this.describe(path)}, which the transaction has opened; ` +
-            `both must be numbers, or the value must be a decimal string`);
-      }
-      this.assign(path, total);
-      this.isNewCounter ||= path.length === 0 && current === undefined && part.seen === undefined;
+      this.incrementInPlace(part, edit);
     }
+  }
+
+  private incrementInPlace(part: OpenedPart, edit: Increment): void {
+    const {path, by} = edit;
+    const current = this.valueAt(path);
+    const total = hasBounds(edit) ? printedSum(current, by) : sum(current, by);
+    if (total === undefined) {
+      throw new TypeError(
+          `cannot add ${by} to ${this.describe(path)}, which the transaction has opened; ` +
+          `both must be numbers, or the value must be a decimal string`);
+    }
+    if (!isWithin(total, edit)) throw outOfBounds(this.key, pointerOf(path), current as Maybe);
+    this.assign(path, total);
+    this.isNewCounter ||= path.length === 0 && current === undefined && part.seen === undefined;
   }
 
   private appendInPlace(path: Path, value: Json): void {

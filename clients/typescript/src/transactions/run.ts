@@ -1,11 +1,13 @@
 import type {Api} from "../api.js";
+import {answerItems} from "../approvals.js";
 import type {Draft} from "../copy/copy.js";
 import {Drafting} from "../copy/values/drafting.js";
 import {freeze, Frozen} from "../copy/values/frozen.js";
 import {checkPointer} from "../copy/values/texts.js";
 import {segmentsOf} from "../copy/values/tree.js";
 import {MoaiFlowError} from "../errors.js";
-import type {Check} from "../generated/requests.js";
+import type {Check, Completion} from "../generated/requests.js";
+import type {QuestionOptions} from "../questions.js";
 import {CallQueue} from "./call-queue.js";
 import {ConsistentReads} from "./consistent-reads.js";
 import {describePart, Fetched, KeyDraft} from "./key-draft.js";
@@ -13,8 +15,12 @@ import type {Path} from "./paths.js";
 import type {DraftOptions, IncrementOptions, PartOptions, PreparedChange} from "./types.js";
 import type {HubTransaction, TransactionFunction} from "./types.js";
 
+/** What a transaction's commit is. Only a task's completion can ask a question. */
+export type Purpose = "writes"|"completion";
+
 /** One call of a transaction's function. */
 export class TransactionRun implements HubTransaction {
+  question: Completion["ask"];
   private readonly drafts = new Map<string, KeyDraft>();
   /** What `edit` has returned, by key and path. */
   private readonly handles = new Map<string, Draft<unknown>>();
@@ -23,7 +29,7 @@ export class TransactionRun implements HubTransaction {
   private readonly reads: ConsistentReads;
   private readonly calls: CallQueue;
 
-  constructor(private readonly api: Api, signal: AbortSignal) {
+  constructor(private readonly api: Api, private readonly purpose: Purpose, signal: AbortSignal) {
     this.drafting = new Drafting(api.transport.exactFloats);
     this.reads = new ConsistentReads(api, signal);
     this.calls = new CallQueue(signal);
@@ -92,7 +98,21 @@ export class TransactionRun implements HubTransaction {
   }
 
   increment(key: string, options: IncrementOptions = {}): Promise<void> {
-    return this.write("increment", key, options, (draft, path) => draft.increment(path, options.by ?? 1));
+    return this.write("increment", key, options, (draft, path) => {
+      draft.increment(path, options.by ?? 1, {min: options.min ?? undefined, max: options.max ?? undefined});
+    });
+  }
+
+  ask(question: string, options: QuestionOptions = {}): Promise<void> {
+    return this.calls.write("ask", question, () => {
+      if (this.purpose !== "completion") {
+        throw new MoaiFlowError(
+            "only a transaction that completes a task can ask a question; " +
+            "return it from a handler, or pass it to tasks.completeWith");
+      }
+      if (this.question) throw new MoaiFlowError("a transaction can ask only one question; add a task for each other");
+      this.question = {...options, question, onAnswer: answerItems(this.api, options.onAnswer)};
+    });
   }
 
   private get checks(): Check[] {

@@ -27,6 +27,29 @@ export function sum(value: unknown, amount: Amount): Amount|Float|undefined {
   return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact;
 }
 
+/** Like `sum`, but fractions add as the decimals that they print as. In binary, 0.3 - 0.1 - 0.2 is below 0. */
+export function printedSum(value: unknown, amount: Amount): Amount|Float|undefined {
+  const total = sum(value, amount);
+  if (typeof total !== "number" && !(total instanceof Float)) return total;
+  const exact = Number(decimalSum(textOf(value ?? 0), textOf(amount)) ?? textOf(total));
+  return total instanceof Float ? new Float(exact) : exact;
+}
+
+/** Returns the sign of `first - second`, or undefined unless both are finite numbers or decimal strings. */
+export function compare(first: unknown, second: unknown): number|undefined {
+  const terms = aligned(textOf(first), textOf(second));
+  if (terms) return Math.sign(Number(terms.first - terms.second));
+  // A number's exponent can be too large for a decimal.
+  const difference = Number(textOf(first) || NaN) - Number(textOf(second) || NaN);
+  return Number.isFinite(difference) ? Math.sign(difference) : undefined;
+}
+
+/** The text is empty for a value of another type. */
+function textOf(value: unknown): string {
+  if (value instanceof Float) return String(value.value);
+  return isNumber(value) || typeof value === "string" ? String(value) : "";
+}
+
 function isNumber(value: unknown): value is number|bigint {
   return typeof value === "number" || typeof value === "bigint";
 }
@@ -35,13 +58,21 @@ export function isInteger(value: unknown): value is number|bigint {
   return typeof value === "bigint" || Number.isSafeInteger(value);
 }
 
-function decimalSum(firstText: string, secondText: string): string|undefined {
+/** The units of two decimals at one scale. */
+function aligned(firstText: string, secondText: string): {first: bigint, second: bigint, scale: number}|undefined {
   const first = parseDecimal(firstText);
   const second = parseDecimal(secondText);
   if (!first || !second) return undefined;
   const scale = Math.max(0, first.scale, second.scale);
   const rescaled = (term: Decimal): bigint => term.units * 10n ** BigInt(scale - term.scale);
-  const units = rescaled(first) + rescaled(second);
+  return {first: rescaled(first), second: rescaled(second), scale};
+}
+
+function decimalSum(firstText: string, secondText: string): string|undefined {
+  const terms = aligned(firstText, secondText);
+  if (!terms) return undefined;
+  const {first, second, scale} = terms;
+  const units = first + second;
   const digits = String(units < 0n ? -units : units).padStart(scale + 1, "0");
   const unsigned = scale > 0 ? `${digits.slice(0, -scale)}.${digits.slice(-scale)}` : digits;
   return units < 0n ? `-${unsigned}` : unsigned;

@@ -3,25 +3,28 @@
 import type {Api} from "../api.js";
 import {checkAttempts, pauseAfter} from "../attempts.js";
 import {extendMessage, hasCode, HubError, mayHaveApplied} from "../errors.js";
+import type {Completion} from "../generated/requests.js";
 import type {WriteOptions} from "../options.js";
-import {TransactionRun} from "./run.js";
+import {Purpose, TransactionRun} from "./run.js";
 import type {HubTransaction, PreparedChange, PrepareOptions, TransactionFunction} from "./types.js";
 
 type Outcome<T> = {
   committed: T
 }|{stale: HubError};
 
-/** @param commit Must send each change under a new idempotency key, because a failed check uses up its key. */
+/** Must send each change under a new idempotency key, because a failed check uses up its key. */
+type Commit<Result, Committed> = (prepared: PreparedChange<Result>, ask: Completion["ask"]) => Promise<Committed>;
+
 export async function runTransaction<Result, Committed>(
-    api: Api, change: TransactionFunction<Result, HubTransaction>, options: PrepareOptions,
-    commit: (prepared: PreparedChange<Result>) => Promise<Committed>): Promise<Committed> {
+    api: Api, purpose: Purpose, change: TransactionFunction<Result, HubTransaction>, options: PrepareOptions,
+    commit: Commit<Result, Committed>): Promise<Committed> {
   if (typeof change !== "function") throw new TypeError("a transaction needs a function, such as async tx => { ... }");
   if ((options as WriteOptions).idempotencyKey !== undefined) {
     throw new TypeError("a transaction cannot take an idempotencyKey, because its runs differ; use batch with checks");
   }
   const attempts = checkAttempts(options.attempts);
   for (let attempt = 1;; attempt++) {
-    const outcome = await attemptOnce(api, change, options.signal, commit);
+    const outcome = await attemptOnce(api, purpose, change, options.signal, commit);
     if ("committed" in outcome) return outcome.committed;
     if (attempt === attempts) throw withAdvice(outcome.stale, attempts);
     await pauseAfter(attempt, api.transport, options.signal);
@@ -34,10 +37,10 @@ export function unlessEmpty<T>(items: readonly T[]): readonly T[]|undefined {
 }
 
 async function attemptOnce<Result, Committed>(
-    api: Api, change: TransactionFunction<Result, HubTransaction>, signal: AbortSignal|undefined,
-    commit: (prepared: PreparedChange<Result>) => Promise<Committed>): Promise<Outcome<Committed>> {
+    api: Api, purpose: Purpose, change: TransactionFunction<Result, HubTransaction>, signal: AbortSignal|undefined,
+    commit: Commit<Result, Committed>): Promise<Outcome<Committed>> {
   const scope = api.transport.scope(signal);
-  const run = new TransactionRun(api, scope.signal);
+  const run = new TransactionRun(api, purpose, scope.signal);
   let prepared: PreparedChange<Result>;
   try {
     scope.signal.throwIfAborted();
@@ -54,7 +57,7 @@ async function attemptOnce<Result, Committed>(
     scope.dispose();
   }
   try {
-    return {committed: await commit(prepared)};
+    return {committed: await commit(prepared, run.question)};
   } catch (error) {
     if (isFailedCheck(error) && !mayHaveApplied(error)) return {stale: error};
     throw error;

@@ -3,6 +3,7 @@ import type {Frozen} from "../copy/values/frozen.js";
 import type {Check, OutgoingMessage, Write} from "../generated/requests.js";
 import type {Json, JsonObject} from "../json.js";
 import type {ReadOptions} from "../options.js";
+import type {QuestionOptions} from "../questions.js";
 
 export interface PartOptions {
   /**
@@ -20,6 +21,13 @@ export interface DraftOptions<Value> extends PartOptions {
 export interface IncrementOptions extends PartOptions {
   /** A number, or a decimal string such as "0.25". The default is 1. */
   by?: number|bigint|string;
+  /**
+   * The lowest result. The commit checks it against the current value, so other agents' increments cause no rerun.
+   * Below it, the whole transaction rejects with `OutOfBounds`. If you open the part, the client checks it at once.
+   */
+  min?: number|bigint|string;
+  /** The highest result. It works like `min`. */
+  max?: number|bigint|string;
 }
 
 /**
@@ -58,6 +66,12 @@ export interface HubTransaction extends Transaction {
    * keys, and later calls for those parts need no request. At a hub of 0.7.0, each key takes its own request.
    */
   readMany<T = Json>(keys: readonly string[], options?: PartOptions): Promise<Array<Frozen<T>|undefined>>;
+  /**
+   * Asks a person a question in the commit that completes the task, so that a retried task never asks twice. Only a
+   * transaction that completes a task can ask, and only once. The checks of `onAnswer` must not cover a part that this
+   * transaction changes.
+   */
+  ask(question: string, options?: QuestionOptions): Promise<void>;
 }
 
 /** It may run several times, so it must have no effects outside the transaction. */

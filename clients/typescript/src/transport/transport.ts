@@ -31,6 +31,8 @@ export interface Delivery extends Liveness {
   drains?: boolean;
   /** For a POST that only reads. Like a GET, it has no idempotency key and no uncertain outcome. */
   isRead?: boolean;
+  /** For a request without an idempotent result. It is repeated only if it has certainly not reached a hub. */
+  isSentOnce?: boolean;
   exactFloats?: boolean;
   consistency?: HubOptions["consistency"];
   /** Called for each attempt that may have taken effect but got no response. */
@@ -130,7 +132,8 @@ export class Transport {
             request.onUncertain?.();
           }
           signal.throwIfAborted();
-          if (fault.isPermanent || !await this.failOver(endpoint, fault, backoff)) {
+          const isUsedUp = request.isSentOnce && (fault.isUncertain || fault.error instanceof HubError);
+          if (fault.isPermanent || isUsedUp || !await this.failOver(endpoint, fault, backoff)) {
             throw fault.toError(describe(endpoint, request), mayHaveApplied);
           }
         }

@@ -125,6 +125,24 @@ export async function useTransactions(member: Member, token: string): Promise<st
   return [await member.state.transact(visit), await member.tasks.completeWith(token, visit)];
 }
 
+export async function useApprovals(hub: Hub, member: Member, job: Job, isAsked: boolean): Promise<unknown[]> {
+  await member.state.edit("stock", [{op: "increment", by: -1, min: 0n, max: "9.5"}]);
+  await member.questions.ask("Refund?", {name: "refund", task: job.id, waitMs: 1000});
+  await member.work(() => async (tx: HubTransaction) => {
+    await tx.increment("stock", {by: -1, min: 0});
+    await tx.ask("Refund?", {choices: ["yes"], onAnswer: {yes: await member.state.prepare(() => {})}});
+    // @ts-expect-error: the question belongs to the completed task
+    await tx.ask("Refund?", {task: 1});
+  });
+  const tasks: number = await member.tasks.prune(new Date());
+  const {questions} = await member.tasks.prune(new Date(), {questions: true});
+  // @ts-expect-error: the result may be a number
+  (await member.tasks.prune(new Date(), {questions: isAsked})).questions;
+  const mock: Pick<Member["tasks"], "prune"> = {prune: async () => tasks};
+  const ignoring = (): Promise<void> => hub.deleteSwarm("acme");
+  return [questions, mock, ignoring, (await hub.deleteSwarm("acme", {revokeTokens: true})).revokedTokens?.length];
+}
+
 declare function useEffect(effect: () => void|(() => void)): void;
 
 export async function useOrIgnoreResults(swarm: Swarm, member: Member, other: EditHandle): Promise<unknown[]> {

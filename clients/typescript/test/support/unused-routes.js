@@ -6,10 +6,8 @@ export const REASONS = {
   ],
   "Monitoring and code generators read these.": ["GET /healthz", "GET /readyz", "GET /metrics", "GET /openapi.json"],
   "MCP clients have their own SDK.": ["GET /mcp", "POST /mcp", "DELETE /mcp"],
-  "Operators use the command line for these.": [
-    "POST /v1/backup", "GET /v1/tokens", "POST /v1/tokens", "DELETE /v1/tokens", "POST ~/skip", "POST ~/trim",
-    "GET ~/replicas"
-  ],
+  "Operators use the command line for these.":
+      ["POST /v1/backup", "GET /v1/tokens", "POST /v1/tokens", "DELETE /v1/tokens", "POST ~/skip", "GET ~/replicas"],
   "These serve the hooks and the MCP server of coding agents. A program waits in claim, receive or get.": [
     "POST ~/agents/{agent}/catch-up", "GET ~/agents/{agent}/concerns", "GET ~/agents/{agent}/notice",
     "GET ~/agents/{agent}/outlook", "POST ~/reservations/conflicts"

@@ -1,5 +1,6 @@
 import type {Api} from "../../api.js";
 import {HubError, isTokenProblem, mayRecover} from "../../errors.js";
+import {runAsSharedWork} from "../../lock-scope.js";
 import {Backoff} from "../../transport/backoff.js";
 import type {Endpoint} from "../../transport/endpoint.js";
 import {Fault} from "../../transport/fault.js";
@@ -48,7 +49,7 @@ export class CopyLink {
   add(session: CopySession): void {
     this.sessions.set(session.id, session);
     this.connection?.requests.open(session);
-    if (!this.isRunning) void this.run();
+    if (!this.isRunning) void runAsSharedWork(() => this.run());
   }
 
   /** Resolves once the hub has been told, or a brief attempt has failed. */
