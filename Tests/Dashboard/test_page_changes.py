@@ -178,6 +178,48 @@ class ChangeTests(PageTestCase):
         self.press("Review the change")
         self.shows(".change .diff li", "/amount: 100 → 10")
 
+    def test_a_diff_names_list_items_by_their_ids_and_text_by_its_section(self) -> None:
+        items = [{"id": "pot", "count": 1}, {"id": "kettle", "count": 2}]
+        order = {"items": items, "terms": "# Price\nnet\n\n# Due\nMarch\n"}
+        self.post("/state/order/merge", {"agent_id": "ben", "merge": order})
+        edits = [
+            {"op": "increment", "path": "/items/id=kettle/count", "by": -1, "min": 0},
+            {"op": "replace_text", "path": "/terms", "old": "March", "new": "April"},
+        ]
+        self.open(f"questions/{self.ask('Change the order?', [{'state_key': 'order', 'edits': edits}])}")
+        self.shows(".change .diff .path", "/items/id=kettle/count", "/terms line 5 in “# Due”")
+
+    def test_questions_and_proposals_show_their_task_and_its_cancellation(self) -> None:
+        self.swarm.join("kim").register(capabilities=["person"])
+        task = self.post("/tasks", {"agent_id": "ann", "payload": "<b>Refund</b> Acme"})["id"]
+        change, own = self.change("/amount", 0), {"agent_id": "ann", "task": task}
+        asked = {"question": "Refund?", "choices": ["Yes"], "on_answer": {"Yes": change}}
+        question = self.post("/questions", own | asked)
+        proposal = self.post("/proposals", {**own, "body": "Refund", "on_approval": change, "electorate": ["kim"]})
+        self.post("/questions", {**own, "question": "Call Acme?", "person": "lee"})
+        name = "#1 <b>Refund</b> Acme"
+        self.open(f"questions/{question['id']}")
+        self.sees(f"For task {name}")
+        self.assertNotIn("cancelled", self.text)
+
+        self.post(f"/tasks/{task}/cancel", {"agent_id": "ben"})
+        decisions = ["An answer", "An approval"]
+        warnings = [f"Its task was cancelled: {name} {each} still applies its writes." for each in decisions]
+        self.shows(".callout", warnings[0])
+        self.go(f"votes/{proposal['id']}")
+        self.shows(".callout", warnings[1])
+        self.go("votes")
+        self.shows(".rows .badge", "Task cancelled", "Open")
+        self.go("overview")
+        self.shows(".callout", *warnings)
+        self.sees("Task cancelled")
+        self.assertNoInjection()
+        self.nothingWentWrong()
+
+        self.post("/prune", {"agent_id": "ben", "ended_by": "2100-01-01T00:00:00Z"})
+        self.open(f"questions/{question['id']}")
+        self.sees(f"{task} (removed)")
+
     def test_the_history_explains_a_failed_check(self) -> None:
         write, check = self.change("/amount", 120)
         self.edit("/amount", 9000)

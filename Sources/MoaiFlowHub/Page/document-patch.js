@@ -12,12 +12,14 @@ const inlineLimit = 80;
 const runLimit = 600;
 
 /**
- * Names a part of a document, such as `/todos/2` or `/notes lines 4–6`.
+ * Names a part of a document, such as `/todos/2` or `/notes lines 4–6`. The steps of a diff for approval also have
+ * IDs and headings, as in `/todos/id=7/done` or `/notes line 4 in “## Setup”`.
  * @param {Json} part a step of a patch, a conflict, or an item of `authors`
  */
-export function placeOf({path, index, line, line_count: lineCount}) {
+export function placeOf({path: indexed, id_path: path = indexed, index, line, line_count: lineCount, section}) {
   const lines = lineCount > 1 ? `lines ${line}–${line + lineCount - 1}` : `line ${line}`;
-  const names = [index === undefined ? path : `${path}/${index}`, line !== undefined && lines];
+  const names =
+      [index === undefined ? path : `${path}/${index}`, line !== undefined && lines, section && `in “${section}”`];
   return names.filter(Boolean).join(" ") || "the whole value";
 }
 

@@ -2,6 +2,7 @@
 import {activityList} from "./activity.js";
 import {agentCard, sortAgents} from "./agent-card.js";
 import {Problem} from "./api.js";
+import {cancelledTaskBadge, loadApprovalTasks} from "./approval-task.js";
 import {dismissPlan, isForUser, newlyFinished, planProgress, planUrl, unreadCounts, watchLimit} from "./attention.js";
 import {previewLimit, proposalPreview, questionPreview} from "./change-preview.js";
 import {button, count, emptyState, grow, muted, progressBar, rows, section, viewHeader} from "./components.js";
@@ -10,7 +11,7 @@ import {inline, plural, relativeTime} from "./format.js";
 import {icon} from "./icons.js";
 import {agentLink, link, url, withFilters} from "./links.js";
 import {feedFooter} from "./log-controls.js";
-import {proposedWrites} from "./proposal-view.js";
+import {proposalTask, proposedWrites} from "./proposal-view.js";
 import {appliedAnswerNotice, questionCard} from "./questions.js";
 import {reservationList} from "./reservations.js";
 import {loadReport, reportHeader} from "./run-report.js";
@@ -86,7 +87,9 @@ async function loadOverview(context) {
   ]);
   const proposals = await pendingVotes(context, unread.votes);
   const questions = overview.questions.filter((question) => isForUser(question, context));
-  const withoutDiff = await loadDiffs(questions, proposals, context);
+  const approvals = [...questions, ...proposals];
+  const [withoutDiff] =
+      await Promise.all([loadDiffs(questions, proposals, context), loadApprovalTasks(approvals, context)]);
   const work = {tasks: overview.working, reservations, holdings};
   // The Runs view explains a report that cannot be loaded.
   const run = report instanceof Problem ? null : report;
@@ -130,7 +133,8 @@ function attention({overview, questions, proposals, withoutDiff, unread}, contex
     const {id, body, agent_id: author, deadline} = proposal;
     const details = muted("Vote requested by ", agentLink(author), ", closes ", relativeTime(deadline));
     const writes = !withoutDiff.has(proposal) && proposedWrites(proposal, context);
-    return [icon("votes"), grow(link(url("votes", id), inline(body, 200)), details, writes, castVotes(proposal))];
+    const title = link(url("votes", id), inline(body, 200));
+    return [icon("votes"), grow(title, details, proposalTask(proposal, context), writes, castVotes(proposal))];
   });
   const plans = newlyFinished(overview.plans, context).map((plan) => {
     const text = grow(link(planUrl(plan), inline(plan.name)), muted(`Plan finished: ${planProgress(plan)}`));
@@ -159,7 +163,8 @@ function attention({overview, questions, proposals, withoutDiff, unread}, contex
 function questionsForOthers({questions}, context) {
   const items = questions.filter((question) => !isForUser(question, context)).map((question) => {
     const text = link(url("questions", question.id), inline(question.question));
-    return [icon("question"), grow(agentLink(question.agent_id), " asks ", inline(question.person), ": ", text)];
+    const line = grow(agentLink(question.agent_id), " asks ", inline(question.person), ": ", text);
+    return [icon("question"), line, cancelledTaskBadge(question)];
   });
   return items.length > 0 && section("Questions for others", rows(items));
 }

@@ -1,5 +1,6 @@
 // One proposal: its ballot, its results and its voters.
 import {registerPerson} from "./account.js";
+import {approvalTask, loadApprovalTasks} from "./approval-task.js";
 import {proposalPreview} from "./change-preview.js";
 import {agentChip, badge, breadcrumb, button, field, grow, muted, progressBar, rows, section, table, viewHeader} from "./components.js";
 import {h} from "./dom.js";
@@ -85,6 +86,15 @@ export function proposedWrites(proposal, context) {
   return writes?.length > 0 && [muted("Submitted writes:"), pendingWrites(writes)];
 }
 
+/**
+ * @param {Proposal} proposal
+ * @param {Context} context
+ */
+export function proposalTask(proposal, context) {
+  const hasOpenWrites = !proposal.decision && proposal.on_approval?.length > 0;
+  return approvalTask(proposal, context, hasOpenWrites && "An approval still applies its writes.");
+}
+
 /** @param {Proposal} proposal */
 function status(proposal) {
   const decision = describeDecision(proposal, Infinity);
@@ -99,7 +109,7 @@ export const proposalView = {
   title: "Vote",
   async load(context) {
     const proposal = await context.swarm.get(`/proposals/${encodeURIComponent(context.parts[0])}`);
-    await proposalPreview(proposal, context)?.load();
+    await Promise.all([proposalPreview(proposal, context)?.load(), loadApprovalTasks([proposal], context)]);
     return proposal;
   },
   /** @param {Proposal} proposal */
@@ -107,7 +117,8 @@ export const proposalView = {
     const isVoter = proposal.electorate.some((voter) => voter.agent_id === context.userName());
     const canVote = (isVoter || proposal.late_voters) && !proposal.decision && context.canWrite;
     const writes = proposedWrites(proposal, context);
-    const body = [block(proposal.body), writes, status(proposal), canVote && ballot(proposal, context)];
+    const task = proposalTask(proposal, context);
+    const body = [block(proposal.body), task, writes, status(proposal), canVote && ballot(proposal, context)];
     return [
       breadcrumb(url("votes"), "Votes", "Proposal"),
       viewHeader(["Proposal by ", agentLink(proposal.agent_id)], decisionBadge(proposal)),

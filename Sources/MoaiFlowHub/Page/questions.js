@@ -1,4 +1,5 @@
 // Questions from agents, and the controls that answer them.
+import {approvalTask, loadApprovalTasks} from "./approval-task.js";
 import {questionPreview} from "./change-preview.js";
 import {agentChip, badge, breadcrumb, button, grow, muted, viewHeader} from "./components.js";
 import {h} from "./dom.js";
@@ -92,6 +93,7 @@ function choiceWrites(question, context) {
 export function questionCard(question, context, settings = {}) {
   const {isBrief} = settings;
   const isOpen = question.state === "open";
+  const hasOpenWrites = isOpen && Object.values(question.on_answer).some((writes) => writes.length);
   const recipient = question.person ?? question.role;
   const byline =
       [agentChip(question.agent_id), recipient && muted("asks ", inline(recipient)), relativeTime(question.asked_at)];
@@ -101,8 +103,9 @@ export function questionCard(question, context, settings = {}) {
   const deadline = muted("Expires ", relativeTime(question.deadline), fallback);
   const controls = context.canWrite && !isBrief && answerControls(question, context, () => card.remove());
   const header = h("div", {class: "card-header"}, badge("info", "Question"), byline);
-  const body =
-      [block(question.question), effects, isOpen ? [controls, deadline] : [outcome(question), writeResult(question)]];
+  const task = approvalTask(question, context, hasOpenWrites && "An answer still applies its writes.");
+  const status = isOpen ? [controls, deadline] : [outcome(question), writeResult(question)];
+  const body = [block(question.question), task, effects, status];
   /** @type {HTMLElement} */
   const card = h("article", {class: isOpen ? "panel card highlighted" : "panel card"}, header, body);
   return card;
@@ -113,7 +116,7 @@ export const questionView = {
   title: "Question",
   async load(context) {
     const question = await context.swarm.get(`/questions/${encodeURIComponent(context.parts[0])}`);
-    await questionPreview(question, context)?.load();
+    await Promise.all([questionPreview(question, context)?.load(), loadApprovalTasks([question], context)]);
     return question;
   },
   draw(question, context) {
