@@ -1,5 +1,6 @@
 import type {Api} from "../../api.js";
 import {HubError, isTokenProblem, mayRecover} from "../../errors.js";
+import {runAsSharedWork} from "../../lock-scope.js";
 import {Backoff} from "../../transport/backoff.js";
 import type {Endpoint} from "../../transport/endpoint.js";
 import {Fault} from "../../transport/fault.js";
@@ -48,7 +49,7 @@ export class CopyLink {
   add(session: CopySession): void {
     this.sessions.set(session.id, session);
     this.connection?.requests.open(session);
-    if (!this.isRunning) void this.run();
+    if (!this.isRunning) void runAsSharedWork(() => this.run());
   }
 
   /** Resolves once the hub has been told, or a brief attempt has failed. */
@@ -88,10 +89,14 @@ export class CopyLink {
     const opening = connection?.requests.forget(session);
     const stream = connection?.requests.stream;
     if (session.isStored) {
+      // Pending edits pass their ID to the store's next copy, which would take this opening's updates for its own.
+      if (opening && !session.outbox.isOpen && session.state.pending.length > 0) {
+        connection?.endForAllTabs(new Handover("a copy has closed before it had opened"));
+      }
       // A backup may still have edits of this ID, so it is never closed. A hub up to 0.6.0 cannot suspend it, and would
       // keep it open for as long as the stream lasts.
       const isGone = !opening || await this.departures.add({agentId, suspendOn: stream}, id, opening);
-      if (!isGone) connection?.end(new Handover("the hub has not suspended a copy"));
+      if (!isGone) connection?.endForAllTabs(new Handover("the hub has not suspended a copy"));
       return;
     }
     // A read-only copy ends with its stream.
