@@ -236,6 +236,10 @@ bench-documents: setup ## measure documents, or only PART=disk, scaling, old-bas
 	PYTHONPATH=Tools/peers python3 -B Tools/bench/documents .build/release/moai-flow $(PART)
 
 .PHONY: bench-tenants
+test-memory: setup ## mix all kinds of requests with ten times more data than memory; choose with STORM="--seed 2"
+	@Tools/build --configuration release --product moai-flow
+	python3 -B Tests/Hub/memory_storm.py .build/release/moai-flow $(STORM)
+
 bench-tenants: setup ## measure a hub with 100,000 swarms; choose with ROWS="idle cluster" and SIZES="--swarms 5000"
 	@Tools/test-programs.sh
 	@Tools/build --configuration release --product moai-flow

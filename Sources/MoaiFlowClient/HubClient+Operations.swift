@@ -41,8 +41,11 @@ extension HubClient {
     }
   }
 
-  /// Deletes a swarm's history. It is not retried, because a second trim would delete newer history too.
-  package func trim(_ swarm: SwarmName) async throws(SwarmError) -> TrimReport {
+  /// Deletes a swarm's history, and erases removed content. It needs an admin's token.
+  ///
+  /// It is not retried, because a second trim would delete newer history too.
+  @discardableResult
+  public func trim(_ swarm: SwarmName) async throws(SwarmError) -> TrimReport {
     let call = HubCall(.post, ["v1", "swarms", swarm.description, "trim"], wait: .seconds(600), marks: ["horizon"])
     return try await transport.once(call).reading { try TrimReport.form.read($0) }
   }

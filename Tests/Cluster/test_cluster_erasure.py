@@ -106,3 +106,12 @@ def test_a_deleted_swarm_leaves_the_files_of_the_server(servers, hubs, planted):
     hubs[0].kill()
     hubs[0].start()
     assert hubs[0].client.swarm().join("ann").state.value("plan") == "stays"
+
+
+def test_a_killed_hub_keeps_no_history_of_a_swarm_that_another_deletes(hubs):
+    planted = Planted(hubs[0])
+    assert planted.secrets_in_responses(hubs[1]) and secrets_in_files(hubs[1].data)
+    hubs[1].kill()
+    ok(planted.ann.send("DELETE", "/v1/swarms/acme"))
+    hubs[1].start()
+    eventually(lambda: not secrets_in_files(hubs[1].data))

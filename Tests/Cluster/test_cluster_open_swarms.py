@@ -1,6 +1,10 @@
 """Each hub of a cluster holds only the swarms that it serves (docs/internals/OpenSwarms.md)."""
 
 import contextlib
+import os
+import pathlib
+import re
+import sys
 
 import pytest
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
@@ -10,10 +14,16 @@ pytestmark = [pytest.mark.real_time, pytest.mark.skipif(not PROGRAM, reason="SKI
 
 
 @pytest.fixture
-def hubs(monkeypatch):
+def servers(monkeypatch):
     for name, value in (ENVIRONMENT | {"MOAI_FLOW_SWARM_IDLE_MS": "200"}).items():
         monkeypatch.setenv(name, value)
-    with contextlib.closing(Servers(1)) as servers, contextlib.ExitStack() as stack:
+    with contextlib.closing(Servers(1)) as started:
+        yield started
+
+
+@pytest.fixture
+def hubs(servers):
+    with contextlib.ExitStack() as stack:
         yield [stack.enter_context(contextlib.closing(RealHub("--engine", servers.url))) for _ in range(2)]
 
 
@@ -44,3 +54,24 @@ def test_a_closed_swarms_deadline_outlives_its_hub(hubs):
     eventually(lambda: open_counts(hubs) == [0, 0])
     hubs[0].kill()
     eventually(lambda: hubs[1].metric('moai_flow_swarm_keys{swarm="acme"}') == 1)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="SKIPPED: it reads /proc")
+def test_closing_a_small_swarm_rewrites_no_other_swarms_checkpoint(servers, hubs):
+    def write(name, value):
+        client.swarm(name).join("app").state.set("value", value)
+
+    def written_after_closing():
+        eventually(lambda: open_counts(hubs)[0] == 0)
+        return int(re.search(r"wchar: (\d+)", pathlib.Path(f"/proc/{servers.processes[0].pid}/io").read_text())[1])
+
+    with hubs[0].client as client:
+        for number in range(10):
+            client.create_swarm(f"large{number}")
+            write(f"large{number}", os.urandom(150_000).hex())
+        client.create_swarm("small")
+        before = written_after_closing()
+        for number in range(4):
+            write("small", number)
+            after = written_after_closing()
+    assert after - before < 500_000

@@ -1,7 +1,10 @@
 """Removed content is in no response, data file or new backup after a trim, or after retention has passed (§6.7)."""
 
+import collections
 import contextlib
+import pathlib
 import random
+import re
 import sqlite3
 import threading
 
@@ -156,3 +159,27 @@ def test_only_an_admin_of_the_swarm_can_trim_it(hub):
         for caller in (team.admin, team.member("observer", "olga"), team.member("agent", "bob"), stranger):
             assert caller.send("POST", "trim")[0] in (401, 403)
         ok(Caller(hub, "other", "eve", stranger.token).send("POST", "trim"))
+
+
+def test_an_outside_integrity_check_does_not_defeat_a_later_deletion(hub):
+    rng = random.Random(8)
+    with hub.client as client:
+        for number in range(150):
+            client.create_swarm(f"c{number}")
+        for write in range(600):
+            number = rng.randrange(150)
+            client.swarm(f"c{number}").join("app").state.set("note", f"secret-{number}-{write}-" + "x" * rng.randrange(300))
+    hub.kill()
+    database = pathlib.Path(hub.data, "swarms.sqlite")
+    # Closing this connection moves the log into the database, without the hub's scrubbing.
+    with contextlib.closing(sqlite3.connect(database)) as connection:
+        assert connection.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
+    counts = collections.Counter(re.findall(rb"secret-(\d+)-(\d+)-", database.read_bytes()))
+    moved = {int(number) for (number, _), count in counts.items() if count > 1}
+    assert moved
+    hub.start()
+    with hub.client as client:
+        for number in moved:
+            client.delete_swarm(f"c{number}")
+    hub.stop()
+    assert not moved & {int(number) for number in re.findall(rb"secret-(\d+)-", database.read_bytes())}

@@ -269,3 +269,29 @@ def test_expired_stored_tokens_make_room(hub):
         hub.start()
         admin.create_token("observer")
         assert len(admin.tokens()) == 102
+
+
+def test_a_login_can_declare_a_person_unless_its_name_is_an_agents(hub, issuer):
+    def answer(name, **claims):
+        asked = call(hub, issuer.sign(sub="bot"), "POST", f"{ACME}/questions", {"question": "Refund?"})
+        path = f"{ACME}/questions/{json.loads(asked.text)['id']}/answer"
+        return call(hub, issuer.sign(sub=name, **claims), "POST", path, {"answer": "yes"}).status
+
+    assert call(hub, issuer.sign(sub="worker"), "PUT", f"{ACME}/agents/worker", {}).status in (200, 201)
+    assert [answer("pat"), answer("pat", person=True), answer("worker", person=True)] == [403, 200, 403]
+
+
+def test_a_person_who_was_away_for_a_week_can_answer(hub):
+    with hub.admin() as admin:
+        admin.swarm("acme").join("pat").register(capabilities=["person"])
+        issuer = Issuer(hub).register()
+        for _ in range(7):
+            hub.advance(24 * 3_600_000)
+            admin.swarm("acme").join("bot").state.increment("days")
+        question = admin.swarm("acme").join("bot").ask_person("Refund?")["id"]
+    assert call(hub, issuer.sign(sub="pat"), "POST", f"{ACME}/questions/{question}/answer", {"answer": "yes"}).status == 200
+
+
+def test_a_login_from_another_time_names_the_clock(hub, issuer):
+    response = call(hub, issuer.sign(iat=issuer.now() + 3_600, exp=issuer.now() + 4_000))
+    assert response.status == 401 and "clock" in response.text

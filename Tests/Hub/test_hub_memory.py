@@ -5,10 +5,12 @@ import http.client
 import os
 import re
 import select
+import socket
 import subprocess
 import sys
 from pathlib import Path
 
+import memory_storm
 import pytest
 from moaiflow import EditRejected, Hub, HubError
 from real_hub import RealHub, eventually
@@ -67,6 +69,52 @@ def test_a_full_swarm_finishes_its_work_and_keeps_typing_for_later():
             ann.state.delete("large")
             edit.wait(30)
         assert ann.state.value("doc") == {"text": "typed " * 100}
+
+
+def test_results_count_against_new_work_but_are_never_refused():
+    with serving("--swarm-quota", "100kB") as (_, client):
+        ann = client.swarm().join("ann")
+        for _ in range(5):
+            ann.add_task("work")
+        for lease in ann.claim(4):
+            ann.complete(lease.token, "x" * 60_000)
+        assert fill(lambda n: ann.add_task("more"))[0] == 0
+        assert fill(lambda n: ann.claim(), (503, "over_limit"))[0] == 0
+        ann.prune("2100-01-01T00:00:00Z")
+        assert len(ann.claim()) == 1
+
+
+def test_volatile_entries_have_an_allowance_of_their_own():
+    with serving("--swarm-quota", "100kB") as (hub, client):
+        ann = client.swarm().join("ann")
+        with pytest.raises(HubError, match="full"):
+            for number in range(20):
+                ann.memory.store("notes", f"k{number}", "x" * 10_000, persistent=False)
+        assert 80_000 < hub.metric('moai_flow_volatile_bytes{swarm="default"}') <= 100_000
+        ann.state.set("durable", "x" * 90_000)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="SKIPPED: --max-memory needs Linux")
+def test_stalled_readers_give_way_to_one_that_reads():
+    with serving("--max-memory", "256MB") as (hub, client), contextlib.ExitStack() as stack:
+        state = client.swarm().join("ann").state
+        state.set("report", "x" * 7_000_000)
+        for _ in range(8):
+            reader = stack.enter_context(socket.socket())
+            reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            reader.connect(("127.0.0.1", hub.port))
+            reader.sendall(b"GET /v1/swarms/default/changes HTTP/1.1\r\nHost: 127.0.0.1\r\nAccept: text/event-stream\r\n\r\n")
+        eventually(lambda: hub.metric("moai_flow_memory_reserved_bytes") > 20_000_000)
+        assert len(state.value("report")) == 7_000_000
+        assert hub.metric("moai_flow_memory_reserved_bytes") < 256_000_000 / 3
+        stack.close()
+        eventually(lambda: hub.metric("moai_flow_memory_reserved_bytes") == 0)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="SKIPPED: it needs prlimit and /proc")
+def test_a_storm_with_more_data_than_memory_never_crashes_the_hub():
+    assert "small writes" in memory_storm.run(os.environ["MOAI_FLOW"], memory=256, cap=400, times=2)
 
 
 def test_a_copy_can_undo_a_paste_that_waits_for_room():

@@ -1,6 +1,7 @@
 """Writes and checks over several keys: at once, with a task, and on approval."""
 
 import os
+import re
 
 import pytest
 from mcp_stdio import Server
@@ -128,3 +129,36 @@ def test_an_empty_optional_argument_counts_as_omitted(agents):
     assert ann("task_list", task="", after="", state="")["tasks"][0]["payload"] == ""
     assert ann("state_get", state_key="seats", section="")["value"] == {"1A": None, "1B": None}
     assert not ann("task_change", id=task["id"], title="").get("title")
+
+
+def test_a_failed_bound_or_check_is_enough_to_try_again(agents):
+    ann, ben = agents
+    ann("state_set", state_key="stock", value={"kettles": 5})
+
+    def take(count):
+        return [
+            {"state_key": "stock", "ops": [{"op": "increment", "path": "/kettles", "by": -count, "min": 1}]},
+            {"state_key": "orders", "ops": [{"op": "append", "path": "", "value": count}]},
+        ]
+
+    ben("state_update", writes=take(3))
+    refusal = ann.refused("state_update", writes=take(3))
+    assert "out_of_bounds" in refusal and re.search(r"value\W+2\b", refusal) and "Nothing was written" in refusal
+    ann("state_update", writes=take(1))
+    assert (ann.value("stock"), ann.value("orders")) == ({"kettles": 1}, [3, 1])
+
+    booking = ann.booking("1A", "ann")
+    ben("state_update", writes=ben.booking("1A", "ben"))
+    refusal = ann.refused("state_update", writes=booking)
+    assert re.search(r"value\W+ben", refusal) and "without the part" not in refusal and "settle" not in refusal
+
+
+def test_a_completion_returns_what_others_have_changed(agents):
+    ann, ben = agents
+    base = ann("state_get", state_key="seats", path="", field="")["base"]
+    ben("state_update", state_key="seats", ops=[{"op": "set", "path": "/1B", "value": "ben", "old": None}])
+    ben("task_add", payload="seat ann")
+    (task,) = ann("task_claim")["tasks"]
+    write = {"state_key": "seats", "ops": [{"op": "set", "path": "/1A", "value": "ann"}], "base": base}
+    (written,) = ann("task_complete", token=task["lease"]["token"], writes=[write])["keys"]
+    assert written["merged"] and "/1B" in str(written["diff"])

@@ -1,5 +1,7 @@
 import MoaiFlow
 import MoaiFlowClient
+import MoaiFlowTesting
+import Synchronization
 import Testing
 
 @testable import ProcessTestSupport
@@ -41,6 +43,35 @@ struct TokenFunctionTests {
     let hub = try HubClient(front.url) { try await issuer.token() }
     await #expect(throws: SwarmError.denied("expired")) { try await hub.swarms() }
     #expect(await issuer.calls == 2)
+  }
+
+  @Test func copiesCollectionsAndWorkersWaitForAValidToken() async throws {
+    let hub = try HubProcess()
+    defer { withExtendedLifetime(hub) {} }
+    func newToken() throws -> String { try #require(try hub.moai("token", "create", "--role", "admin").lines.first) }
+    let admin = try HubClient(hub.url, token: try newToken()).swarm()
+    let current = Mutex(try newToken())
+    let kim = try HubClient(hub.url) { current.withLock { $0 } }.swarm().join(as: "kim")
+    let (copy, list) = (try await kim.state.copy(of: "doc"), try await kim.state.collection(""))
+    let isRefused = Atomic(false)
+    let options = WorkerOptions { _, _ in isRefused.store(true, ordering: .relaxed) }
+    let worker = Task { try await kim.tasks.work(on: Int.self, options: options) { number, _ in number + 1 } }
+    defer { worker.cancel() }
+    func result(of payload: Int) async throws -> Int? {
+      let task = try await admin.join(as: "ann").tasks.add(payload: payload)
+      return try await admin.tasks.result(of: task, as: Int.self, waiting: .seconds(60))
+    }
+    #expect(try await result(of: 1) == 2)
+
+    _ = try hub.moai("token", "revoke", String(current.withLock { $0 }.split(separator: "_")[1]))
+    try await eventually { copy.status.error != nil && list.status.error != nil && isRefused.load(ordering: .relaxed) }
+    await #expect(throws: SwarmError.self) { try await kim.state.read("doc") }
+    try await copy.edit { $0["typed"] = true }
+
+    let valid = try newToken()
+    current.withLock { $0 = valid }
+    try await eventually { list["doc"] == ["typed": true] && copy.status.error == nil }
+    #expect(try await result(of: 2) == 3)
   }
 
   @Test func aFailingFunctionIsRetried() async throws {

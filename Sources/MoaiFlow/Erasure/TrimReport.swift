@@ -1,28 +1,28 @@
 import MoaiCRDT
 
-/// The result of a trim.
-package struct TrimReport: Sendable, Hashable {
+/// The result of a trim, and what may still hold removed content.
+public struct TrimReport: Sendable, Hashable {
   /// A refused write from before the horizon. It holds the values that its author sent and had seen.
-  package struct KeptConflict: Sendable, Hashable {
-    package let id: Revision
-    package let agent: AgentID
-    package let keys: [StateKey]
+  public struct KeptConflict: Sendable, Hashable {
+    public let id: Revision
+    public let agent: AgentID
+    public let keys: [StateKey]
 
     fileprivate static let form = JSONRecord<KeptConflict>(
       .field("id", \.id, .integer), .field("agent_id", \.agent, .author), .field("keys", \.keys, .list(.key))
     ) { KeptConflict(id: $0, agent: $1, keys: $2) }
   }
 
-  package let swarm: String
-  package let horizon: Revision
+  public let swarm: String
+  public let horizon: Revision
   /// The number of entries that the trim deleted.
-  package let entries: Int64
-  package let keptConflicts: [KeptConflict]
+  public let entries: Int64
+  public let keptConflicts: [KeptConflict]
   /// The IDs of the open proposals and questions with a change, which holds the values that its author had seen.
-  package let openProposals: [String]
-  package let openQuestions: [String]
+  public let openProposals: [String]
+  public let openQuestions: [String]
   /// The IDs of the ended questions, whose text and answer stay until they are pruned.
-  package var endedQuestions: [String] = []
+  public internal(set) var endedQuestions: [String] = []
 
   package static let form = JSONRecord<TrimReport>(
     .field("swarm", \.swarm, .string), .field("horizon", \.horizon, .integer), .field("entries", \.entries, .integer),

@@ -73,15 +73,3 @@ extension SwarmError: CustomStringConvertible {
     }
   }
 }
-
-extension SwarmError {
-  private static let tokenPrefix = "the hub refuses the token function's token: "
-
-  /// Whether a client's token function has returned no valid token. Copies and workers wait until it does.
-  package var isRefusedToken: Bool {
-    if case .denied(let why) = self { why.hasPrefix(Self.tokenPrefix) } else { false }
-  }
-
-  /// The same error, for a 401 that a client with a token function has got.
-  package var asRefusedToken: SwarmError { .denied(Self.tokenPrefix + description) }
-}

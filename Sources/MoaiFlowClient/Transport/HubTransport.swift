@@ -252,7 +252,7 @@ final class HubTransport: Sendable {
         return .unreached("a different hub is now listening at \(base)")
       }
       if case .problem(var problem) = reply, response.status == .unauthorized, tokens.isRenewable {
-        problem.error = problem.error.asRefusedToken
+        problem.error = RefusedToken.error(problem.error)
         return .reply(.problem(problem))
       }
       return .reply(reply)
@@ -391,7 +391,7 @@ final class HubTransport: Sendable {
         try await client.execute($0, deadline: .distantFuture)
       }
       do { try await HubTransport.requireOwn(response, of: type, at: base, call) } catch let error as SwarmError {
-        throw response.status == .unauthorized && tokens.isRenewable ? error.asRefusedToken : error
+        throw response.status == .unauthorized && tokens.isRenewable ? RefusedToken.error(error) : error
       }
       note(response.headers.first(name: "Moai-Cursor"), of: call, from: asked)
       return response.body

@@ -199,7 +199,7 @@ extension ScriptedCopy {
   fileprivate var text: String { value?["text"]?.stringValue ?? "" }
 
   /// - Parameter asOneSplice: whether the edit reaches from the first difference to the last, as in 0.6.0.
-  fileprivate func rewrite(_ new: String, asOneSplice: Bool = false) throws {
+  func rewrite(_ new: String, asOneSplice: Bool = false) throws {
     guard asOneSplice else { return try edit { $0["text"] = StateValue(new) } }
     let splice = TextSplice(from: UTF8String(text), to: UTF8String(new), takesWords: true)
     try type(splice.new.string, at: splice.offset, removing: splice.old.string)

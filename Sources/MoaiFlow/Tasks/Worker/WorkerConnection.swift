@@ -4,7 +4,10 @@ struct WorkerConnection: ForwardingConnection {
   let base: any SwarmConnection
 
   func run<Value>(_ operation: SwarmOperation<Value>) async throws(SwarmError) -> Value {
-    do { return try await base.run(operation) } catch {
+    let result = await RefusedToken.$isAwaited.withValue(true) { () -> Result<Value, SwarmError> in
+      do throws(SwarmError) { return .success(try await base.run(operation)) } catch { return .failure(error) }
+    }
+    do { return try result.get() } catch {
       guard error == .closed, await !isEmbedded() else { throw error }
       throw .unreachable("the hub is shutting down")
     }

@@ -43,13 +43,13 @@ extension MCPTool {
     MCPTool(
       name: "state_update",
       description: """
-        Edit a shared document (JSON or text). Ops apply together, and merge with others' edits. \
+        Edit a JSON or text document. Ops apply together, and merge with others' edits. \
         These need no base: {"op":"replace_text","path":"/notes","old":"occurs once","new":"…"}, \
         {"op":"append","path":"/log","value":…}, {"op":"insert","path":"/todos/id=3","value":…} before an item, \
         {"op":"move","from":"/a/2","path":"/a/0"}, {"op":"increment","path":"/n","by":-3,"min":0} (or "max"). \
-        {"op":"set","path":"/a/b","value":…} and "remove" need base, or "old", unless the path is new. \
-        Omit path for a text key. In Markdown, add "section":"HEADING" to append, set or remove, or use \
-        {"op":"move","section":"A","before":"B"} (or "after"). After reading a diff, \
+        {"op":"set","path":"/a/b","value":…} and "remove" need base, or "old", unless path is new. \
+        Omit path for a text key. In Markdown, add "section":"HEADING" to append, set or remove, or \
+        {"op":"move","section":"A","before":"B"} (or "after"). After a diff, \
         pass diff_base as base. Sets take {"op":"add","element":"x"} or "remove".
         """,
       method: .post, path: "state/{state_key}/ops", effect: .adds,

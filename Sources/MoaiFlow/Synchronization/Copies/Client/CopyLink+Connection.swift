@@ -33,7 +33,9 @@ extension CopyLink {
     if connection.loops.isEmpty {
       let wakeUps = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
       connection.wakeUp = wakeUps.continuation
-      connection.loops = [Task { await runStreams() }, Task { await runRequests(wakeUps.stream) }]
+      connection.loops = RefusedToken.$isAwaited.withValue(true) {
+        [Task { await runStreams() }, Task { await runRequests(wakeUps.stream) }]
+      }
     }
     connection.wakeUp?.yield()
   }
