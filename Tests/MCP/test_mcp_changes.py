@@ -156,7 +156,7 @@ def test_a_failed_bound_or_check_is_enough_to_try_again(agents):
 def test_a_completion_returns_what_others_have_changed(agents):
     ann, ben = agents
     base = ann("state_get", state_key="seats", path="", field="")["base"]
-    ben("state_update", state_key="seats", ops=[{"op": "set", "path": "/1B", "value": "ben", "old": None}])
+    ben("state_update", state_key="seats", ops=[{"op": "set", "path": "/1B", "value": "ben"}], base=base)
     ben("task_add", payload="seat ann")
     (task,) = ann("task_claim")["tasks"]
     write = {"state_key": "seats", "ops": [{"op": "set", "path": "/1A", "value": "ann"}], "base": base}
