@@ -59,20 +59,26 @@ extension StateSynchronizer {
   /// Refused edits go with their stores. Each store leaves its lock file, which has no data.
   ///
   /// - Throws: ``MoaiFlow/SwarmError/unsentEdits(_:)`` if a store has unsent edits, unless you discard them, or
-  ///   ``MoaiFlow/SwarmError/engine(_:)`` if one is open elsewhere. Nothing is deleted then.
+  ///   ``MoaiFlow/SwarmError/engine(_:)`` if one is open elsewhere. Nothing is closed or deleted then.
   public func clearStores(in folder: String, discardingUnsent: Bool = false) async throws(SwarmError) {
     let folders = SQLiteReplicaStore.folders(in: folder)
-    try await closeStores(where: Set(folders).contains)
+    let open = try await openStores(in: Set(folders))
     var stores: [SQLiteReplicaStore] = []
-    var unsent: [UnsentEdits] = []
-    var failure: SwarmError?
-    do throws(SwarmError) {
+    func hold(_ folders: [String], besides known: [UnsentEdits]) async throws(SwarmError) {
+      var unsent = known
       for folder in folders {
         guard let (store, contents) = try await openStore(in: folder, evenIfDamaged: discardingUnsent) else { continue }
         stores.append(store)
-        if let edits = contents.unsent, !discardingUnsent { unsent.append(edits) }
+        if let edits = contents.unsent { unsent.append(edits) }
       }
-      guard unsent.isEmpty else { throw .unsentEdits(unsent) }
+      guard unsent.isEmpty || discardingUnsent else { throw .unsentEdits(unsent) }
+    }
+    var failure: SwarmError?
+    do throws(SwarmError) {
+      try await hold(folders.filter { open[$0] == nil }, besides: folders.flatMap { open[$0] ?? [] })
+      try await closeStores(in: Set(folders))
+      // A copy may have got another edit before it closed.
+      try await hold(open.keys.sorted(), besides: [])
       for store in stores {
         do { try await store.delete() } catch { throw SwarmError(error) }
       }

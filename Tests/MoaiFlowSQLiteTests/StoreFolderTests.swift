@@ -51,6 +51,7 @@ import Testing
       let error = await #expect(throws: SwarmError.self) { try await kim.clearStores(in: folder) }
       #expect(error?.description.contains("1 edit of a") == true)
       #expect(["a", "b", "c", "list"].allSatisfy { hasStore("\(folder)/\($0)") })
+      #expect(open.status.isConnected && list.status.isConnected)
       try await kim.clearStores(in: folder, discardingUnsent: true)
       #expect(["a", "b", "c", "list"].filter { hasStore("\(folder)/\($0)") } == ["b"])
       #expect(!open.status.isConnected && !list.status.isConnected)

@@ -46,7 +46,7 @@ extension MCPTool {
         Edit a JSON or text document. Ops apply together, and merge with others' edits. \
         These need no base: {"op":"replace_text","path":"/notes","old":"occurs once","new":"…"}, \
         {"op":"append","path":"/log","value":…}, {"op":"insert","path":"/todos/id=3","value":…} before an item, \
-        {"op":"move","from":"/a/2","path":"/a/0"}, {"op":"increment","path":"/n","by":-3,"min":0} (or "max"). \
+        {"op":"move","from":"/a/2","path":"/a/0"}, {"op":"increment","path":"/n","by":-3,"min":0} (or "max"; by can be "2.50"). \
         {"op":"set","path":"/a/b","value":…} and "remove" need base, or "old", unless path is new. \
         Omit path for a text key. In Markdown, add "section":"HEADING" to append, set or remove, or \
         {"op":"move","section":"A","before":"B"} (or "after"). After a diff, \
@@ -63,7 +63,7 @@ extension MCPTool {
             """), number("conflict_id"),
         text("settle", ["stored", "written", "discard"])
           .described(as: "With conflict_id: applies a refused write, with this side winning."),
-        revision("if_revision", about: "Write only if the key is still at this revision."), whileHoldingTask,
+        revision("if_revision", about: "Write only at this revision."), whileHoldingTask,
       ], whole: "the value was updated; state_get shows it in full", isCore: true,
       handler: { try await $0.updateState() }),
     MCPTool(

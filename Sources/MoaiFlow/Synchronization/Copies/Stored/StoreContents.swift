@@ -58,11 +58,22 @@ extension StateSynchronizer {
     return try await copyHost.sharedCopyLink.deliver(key, type: contents.type, for: agent, via: via, from: store)
   }
 
+  /// The folders of the stores that this agent's copies, and all collections, have open, with their unsent edits.
+  ///
+  /// It first sends what it can of the copies in `folders`.
+  package func openStores(in folders: Set<String>) async throws(SwarmError) -> [String: [UnsentEdits]] {
+    await (try copyHost).sharedCopyLink.flushStores(of: agent, in: folders)
+  }
+
   /// Closes this agent's copies, and all collections, whose stores are in some folders.
-  package func closeStores(where isIncluded: @Sendable (_ folder: String) -> Bool) async throws(SwarmError) {
-    await (try copyHost).sharedCopyLink.closeStores(of: agent) {
-      ($0 as? any FolderStore).map { isIncluded($0.folder) } ?? false
-    }
+  package func closeStores(in folders: Set<String>) async throws(SwarmError) {
+    await (try copyHost).sharedCopyLink.closeStores(of: agent, in: folders)
+  }
+}
+
+extension ReplicaStore {
+  fileprivate func folder(among folders: Set<String>) -> String? {
+    (self as? any FolderStore).flatMap { folders.contains($0.folder) ? $0.folder : nil }
   }
 }
 
@@ -81,11 +92,25 @@ extension CopyLink {
     return state?.stored?.refused ?? []
   }
 
-  fileprivate func closeStores(of agent: AgentID, where isIncluded: (any ReplicaStore) -> Bool) async {
-    let copies = members.filter { $1.agent == agent && $1.storage.map { isIncluded($0.store) } == true }.keys
-    let lists = collections.filter { $1.store.map(isIncluded) == true }.keys
+  private func storedCopies(of agent: AgentID, in folders: Set<String>) -> [(id: ReplicaID, folder: String)] {
+    active.sorted().compactMap { id in
+      members[id]?.agent == agent ? members[id]?.storage?.store.folder(among: folders).map { (id, $0) } : nil
+    }
+  }
+
+  fileprivate func flushStores(of agent: AgentID, in folders: Set<String>) async -> [String: [UnsentEdits]] {
+    var stores: [String: [UnsentEdits]] = [:]
+    for case let folder? in collections.values.map({ $0.store?.folder(among: folders) }) { stores[folder] = [] }
+    for (id, folder) in storedCopies(of: agent, in: folders) {
+      if connection.stream != nil, unsentEdits(of: id) != nil { _ = await drain(id) }
+      stores[folder] = unsentEdits(of: id).map { [$0] } ?? []
+    }
+    return stores
+  }
+
+  fileprivate func closeStores(of agent: AgentID, in folders: Set<String>) async {
     // The stores keep what could not be sent, and what was refused.
-    for id in copies.sorted() { try? await close(id) }
-    for id in lists.sorted() { await closeCollection(id) }
+    for (id, _) in storedCopies(of: agent, in: folders) { try? await close(id) }
+    for id in collections.filter({ $1.store?.folder(among: folders) != nil }).keys.sorted() { await closeCollection(id) }
   }
 }
