@@ -28,6 +28,7 @@ The client ignores HTTP_PROXY and HTTPS_PROXY, because a hub is usually on the l
 
 from __future__ import annotations
 
+import abc
 import array
 import base64
 import bisect
@@ -85,15 +86,16 @@ from json.encoder import encode_basestring
 from pathlib import Path
 from types import CodeType, FrameType, UnionType
 from typing import (
-    Any, Generic, IO, Literal, NoReturn, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, get_args, overload)
+    Any, Generic, IO, Literal, NamedTuple, NoReturn, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, get_args, overload)
 
 __all__ = [
-    "Answer", "Batch", "Change", "CopyChange", "CopyStatus", "Discarded", "DocumentWrite", "Draft", "Edit",
-    "EditOutcome", "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory",
-    "MemoryReader", "MergeConflict", "MergeRule", "Merged", "NotTheHub", "OutOfBounds", "PendingChange", "PolicyReport",
-    "PreparedChange", "Reading", "RefusedEdit", "Resolution", "SchemaViolation", "State", "StateReader", "StateVersion",
-    "StoreError", "StoreReport", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted",
-    "Transaction", "Unreachable", "UnsentEdits", "WaitEnded", "Work", "Written", "ballot", "policy_for",
+    "Answer", "Batch", "Change", "CollectionChange", "CopyChange", "CopyStatus", "Discarded", "DocumentWrite", "Draft",
+    "Edit", "EditOutcome", "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost", "LiveCollection",
+    "Member", "Memory", "MemoryReader", "MergeConflict", "MergeRule", "Merged", "NotTheHub", "OutOfBounds",
+    "PendingChange", "PolicyReport", "PreparedChange", "Reading", "RefusedEdit", "Resolution", "SchemaViolation",
+    "State", "StateReader", "StateVersion", "StoreError", "StoreReport", "Swarm", "SynchronizedCopy", "TaskExpired",
+    "TaskFailure", "TaskNotCompleted", "Transaction", "Unreachable", "UnsentEdits", "WaitEnded", "Work", "Written",
+    "ballot", "policy_for",
 ]
 
 
@@ -5202,6 +5204,28 @@ def _needing_transactions(*, is_new_route: bool = False) -> Iterator[None]:
 
 
 @contextlib.contextmanager
+def _needing_collections() -> Iterator[None]:
+    try:
+        yield
+    except HubError as error:
+        if not _is_unknown_route(error):
+            raise
+        detail = "the hub is too old for collections; upgrade the hub"
+        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
+
+
+@contextlib.contextmanager
+def _needing_undo() -> Iterator[None]:
+    try:
+        yield
+    except HubError as error:
+        if error.field not in ("/last", "/state_key") or "no such field" not in error.detail:
+            raise
+        detail = "the hub is too old for undo and redo; upgrade the hub"
+        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
+
+
+@contextlib.contextmanager
 def _needing_followers() -> Iterator[None]:
     try:
         yield
@@ -5888,6 +5912,10 @@ class _EventParser:
         self._id: str | None = None
         self._data: list[str] = []
         self._partial_line: list[bytes] = []
+
+    @property
+    def is_within_line(self) -> bool:
+        return any(self._partial_line)
 
     def feed(self, chunk: bytes) -> Iterator[_Event]:
         """Yields the events that the chunk completes."""
@@ -6792,9 +6820,10 @@ def _store_locks() -> weakref.WeakSet[io.FileIO]:
 
 _STORE_VERSION = 1
 _STORE_LOG = "python-copy.log"
+_COLLECTION_LOG = "python-collection.log"
 _STORE_LOCK = "python-copy.lock"
 # The temporary files that remain if the process is killed during a rewrite.
-_STORE_DRAFTS = re.compile(r"(python-copy|damaged-[0-9a-f]{8})\.new")
+_STORE_DRAFTS = re.compile(r"(python-copy|python-collection|damaged-[0-9a-f]{8})\.new")
 _DAMAGED_LOGS = re.compile(r"damaged-[0-9a-f]{8}\.log")
 # How often an opening starts again because the store was removed meanwhile.
 _MAX_LOCK_ATTEMPTS = 10
@@ -6810,6 +6839,8 @@ class _StoreFile:
     `owner` is None if the log does not name one. A user that `is_brief` only sends or removes an existing store.
     """
 
+    _log_name = _STORE_LOG
+
     def __init__(
         self, folder: str | os.PathLike[str], owner: dict[str, JSON] | None, *, is_brief: bool = False
     ) -> None:
@@ -6817,7 +6848,7 @@ class _StoreFile:
         self.owner = owner
         self.is_brief = is_brief
         self.lock = _StoreLock(self.folder / _STORE_LOCK, is_brief=is_brief)
-        self._path = self.folder / _STORE_LOG
+        self._path = self.folder / self._log_name
         # Each checksum starts from the previous one, so a missing or repeated record is damage too.
         self._checksum = 0
         self._size = 0
@@ -6834,11 +6865,17 @@ class _StoreFile:
     def open(self) -> list[dict[str, JSON]]:
         """Locks the store, and returns its records. The caller must call `close`, also after StoreError."""
         with self._reporting("opened"):
-            if self.take_lock() and self._path.exists():
-                return self._read_and_repair()
+            if self.take_lock():
+                self._check_folder()
+                if self._path.exists():
+                    return self._read_and_repair()
         if self.is_brief:
             raise self.error("store_failed", "was removed before its edits were sent")
         return []
+
+    def _check_folder(self) -> None:
+        if (self.folder / _COLLECTION_LOG).exists() and not self.has_log:
+            raise self.error("store_mismatch", "belongs to a collection; give each copy its own folder")
 
     def take_lock(self) -> bool:
         """Returns False if the user is brief and the folder is gone. The caller must call `close` in any case."""
@@ -6882,6 +6919,10 @@ class _StoreFile:
                 return owner
         return None
 
+    def is_unclaimed_by_others(self) -> bool:
+        """Whether a locked store has no log, or that of `owner`."""
+        return self.read_owner() == self.owner if self.has_log else not (self.folder / _STORE_LOG).is_file()
+
     def read(self) -> list[dict[str, JSON]]:
         """Returns the records of a locked store. Unlike `open`, it changes nothing, also if the log is damaged."""
         with self._reporting("read"):
@@ -6900,7 +6941,8 @@ class _StoreFile:
     def remove(self) -> None:
         """Deletes the files of a locked store. The log goes late, so that an interrupted removal keeps the owner."""
         with self._reporting("removed"):
-            for path in [*self._files(_STORE_DRAFTS), *self._files(_DAMAGED_LOGS), self._path]:
+            logs = [self.folder / _COLLECTION_LOG, self._path]
+            for path in [*self._files(_STORE_DRAFTS), *self._files(_DAMAGED_LOGS), *logs]:
                 path.unlink(missing_ok=True)
             _sync_path(self.folder)
             (self.folder / _STORE_LOCK).unlink()
@@ -7031,6 +7073,69 @@ def _sync_to_disk(descriptor: int) -> None:
         # There, fsync leaves the data in the drive's cache. Some file systems lack this call.
         with contextlib.suppress(OSError):
             fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+
+
+# _collection_changes.py: The changes that a collection reports, and the queue in which they wait for a reader.
+
+_Row = TypeVar("_Row")
+
+
+@dataclass(frozen=True)
+class CollectionChange(Generic[_Row]):
+    """What has changed in a collection since the reader's previous change, from its `on_change` or `changes`."""
+
+    # The rows that are new or different.
+    rows: dict[str, _Row]
+    # The keys that have left the collection's `rows`, including those that have become misfits.
+    removed: list[str]
+    # The misfits that are new or different.
+    misfits: dict[str, InvalidDocument]
+    cursor: str
+
+
+class _RowVersion(NamedTuple):
+    """One row as the hub has sent it, and as the program gets it. A missing row has neither."""
+
+    json: JSON = _ABSENT
+    row: Any = _ABSENT
+    misfit: InvalidDocument | None = None
+
+
+class _RowQueue:
+    """Combines the changes that one reader has yet to get. The caller locks.
+
+    It has at most the rows that the reader knows, and the current ones.
+    """
+
+    def __init__(self) -> None:
+        # For each key, the version that the reader knows and the current one.
+        self._versions: dict[str, tuple[_RowVersion, _RowVersion]] = {}
+        self._cursor = ""
+
+    def __len__(self) -> int:
+        return len(self._versions)
+
+    def put(self, changes: dict[str, tuple[_RowVersion, _RowVersion]], cursor: str) -> None:
+        self._cursor = cursor
+        for key, (before, after) in changes.items():
+            known, _ = self._versions.pop(key, (before, after))
+            if not _is_same(known.json, after.json):
+                self._versions[key] = known, after
+
+    def take_keys(self) -> list[str]:
+        versions, self._versions = self._versions, {}
+        return list(versions)
+
+    def take(self) -> CollectionChange[Any] | None:
+        if not self._versions:
+            return None
+        versions = sorted(self._versions.items())
+        self._versions = {}
+        return CollectionChange(
+            rows={key: after.row for key, (_, after) in versions if after.row is not _ABSENT},
+            removed=[key for key, (known, after) in versions if known.row is not _ABSENT and after.row is _ABSENT],
+            misfits={key: after.misfit for key, (_, after) in versions if after.misfit is not None},
+            cursor=self._cursor)
 
 
 # _copy_changes.py: The changes that a synchronized copy reports, and the bounded queue in which they wait for a reader.
@@ -9108,7 +9213,20 @@ def _refused_patch(edits: list[_PendingEdit]) -> list[_Step]:
     return patch
 
 
-# _copy_store.py: Saves a copy in the background.
+# _copy_store.py: Saves a copy or a collection in the background.
+
+class _Recorder(Protocol):
+    """Converts between the state in memory and the records of a store."""
+
+    def restore(self, records: list[dict[str, JSON]], initial: JSON, now: float, clock_offset: float) -> None: ...
+
+    def next_record(self, clock_offset: float, *, is_whole: bool) -> _StoreRecord: ...
+
+    def note_saved(self, record: _StoreRecord) -> None: ...
+
+
+_SomeRecorder = TypeVar("_SomeRecorder", bound=_Recorder)
+
 
 @contextlib.contextmanager
 def _replaying(file: _StoreFile) -> Iterator[None]:
@@ -9120,13 +9238,13 @@ def _replaying(file: _StoreFile) -> Iterator[None]:
         raise file.error("store_damaged", problem) from error
 
 
-class _CopyStore:
+class _CopyStore(Generic[_SomeRecorder]):
     """Both clients save in a thread, so that neither a slow disk nor a busy event loop delays the other.
 
     Changes that arrive during one flush to disk share the next. `lock` guards the copy, and is never held during I/O.
     """
 
-    def __init__(self, file: _StoreFile, recorder: _StoreRecorder, lock: threading.RLock) -> None:
+    def __init__(self, file: _StoreFile, recorder: _SomeRecorder, lock: threading.RLock) -> None:
         self.file = file
         self.recorder = recorder
         self._lock = lock
@@ -9233,6 +9351,413 @@ class _CopyStore:
                 self.saved = changes
                 self.recorder.note_saved(record)
             report()
+
+
+# _live_view.py: What a copy and a collection have in common as users of one stream.
+
+_Queue = TypeVar("_Queue")
+
+
+class _LiveView(abc.ABC, Generic[_Queue]):
+    """The part of a copy or collection that the program's calls and the background loops share. The caller locks."""
+
+    def __init__(self, name: str, agent: str, *, is_read_only: bool) -> None:
+        self.own_id = secrets.token_hex(8)
+        # For messages, such as "the copy of plan".
+        self.name = name
+        self.agent = agent
+        self.is_read_only = is_read_only
+        self.store: _CopyStore[Any] | None = None
+        # Whether no stream has opened the view in this process.
+        self.is_new = True
+        # Unlike `is_open`, it stays true while the loops restart, or a stored copy changes its ID.
+        self.is_connected = False
+        # The permanent error that has stopped the view.
+        self.error: Exception | None = None
+        # Why the latest attempt to connect has failed, until the view is first opened.
+        self.connection_error: Exception | None = None
+        # Why the token function has not supplied a valid token for the latest attempt.
+        self.token_error: Exception | None = None
+        self.has_ended = False
+        # Whether the client is done telling the hub that the view has ended.
+        self.is_released = False
+        # Each is called after anything that a caller may wait for.
+        self.watchers: set[Callable[[], None]] = set()
+        # The changes for each reader. An iterator that the program has dropped leaves this set.
+        self.queues: weakref.WeakSet[_Queue] = weakref.WeakSet()
+
+    @property
+    def id(self) -> str:
+        return self.own_id
+
+    @property
+    @abc.abstractmethod
+    def is_open(self) -> bool:
+        """Whether the current stream has opened the view."""
+
+    @property
+    def has_pending_edits(self) -> bool:
+        return False
+
+    @abc.abstractmethod
+    def status(self) -> CopyStatus: ...
+
+    @abc.abstractmethod
+    def leave_stream(self) -> None:
+        """The next stream must open the view again."""
+
+    def disconnect(self) -> None:
+        self.is_connected = False
+        self.leave_stream()
+        self.notify()
+
+    def end(self, error: Exception | None) -> None:
+        if error is not None and (self.store is not None or not self.is_new):
+            _log.warning("%s has stopped: %s", self.name, error)
+        self.error = error
+        self.token_error = None
+        self.has_ended = True
+        self.disconnect()
+
+    def notify(self) -> None:
+        for watcher in list(self.watchers):
+            watcher()
+
+
+_AnyView = _LiveView[Any]
+
+
+# _sync/copy_callbacks.py: Calls the callbacks of a client's copies, away from the loops that those callbacks may wait
+# for.
+
+_ReaderQueue = _ChangeQueue | _RowQueue | _StatusQueue
+
+
+@dataclass(eq=False)
+class _Subscription:
+    copy: _AnyView
+    callback: Callable[[Any], object]
+    queue: _ReaderQueue
+
+
+class _Dispatcher:
+    """Runs one callback at a time. Its thread or task starts with the first change, and ends with the last copy."""
+
+    def __init__(self, runtime: _Runtime, lock: threading.RLock) -> None:
+        self._runtime = runtime
+        self._lock = lock
+        self._loop = runtime.current_loop()
+        self._inbox = _Inbox()
+        self._subscriptions: set[_Subscription] = set()
+        # The subscriptions that have changes, in the order of their turns.
+        self._turns: dict[_Subscription, None] = {}
+        self._is_running = False
+        self._is_idle = False
+
+    def subscribe(
+        self, copy: _AnyView, queue: _ReaderQueue, callback: Callable[[Any], object]
+    ) -> Callable[[], None]:
+        subscription = _Subscription(copy, callback, queue)
+
+        def watch() -> None:
+            if (subscription not in self._turns or not self._is_running) and queue:
+                self._turns[subscription] = None
+                self._wake()
+            if copy.has_ended:
+                self._subscriptions.discard(subscription)
+                self._wake()
+
+        def unsubscribe() -> None:
+            with self._lock:
+                if not isinstance(queue, _StatusQueue):
+                    copy.queues.discard(queue)
+                copy.watchers.discard(watch)
+                self._subscriptions.discard(subscription)
+                self._turns.pop(subscription, None)
+                self._wake()
+
+        with self._lock:
+            if not copy.has_ended:
+                if not isinstance(queue, _StatusQueue):
+                    copy.queues.add(queue)
+                copy.watchers.add(watch)
+                self._subscriptions.add(subscription)
+        return unsubscribe
+
+    def _wake(self) -> None:
+        if self._turns and not self._is_running:
+            self._is_running = True
+            self._runtime.call_in(self._loop, lambda: self._runtime.background("moaiflow-copy-callbacks", self._run))
+        elif self._is_idle:
+            self._is_idle = False
+            self._inbox.wake()
+
+    def _run(self) -> None:
+        while True:
+            with self._lock:
+                turn = self._take_turn()
+                self._is_idle = turn is None
+                if turn is None and not self._subscriptions:
+                    self._is_running = False
+                    return
+            if turn is None:
+                self._inbox.wait(60.0)
+                continue
+            subscription, change = turn
+            try:
+                subscription.callback(change)
+            except (Exception, WaitEnded, SystemExit):  # noqa: BLE001, because the other callbacks must still run
+                kind = "status" if isinstance(subscription.queue, _StatusQueue) else "change"
+                _log.exception("a %s callback of %s has failed", kind, subscription.copy.name)
+            except BaseException:
+                # The task was cancelled, or the callback awaited a cancelled one. The next change starts another.
+                self._is_running = False
+                raise
+
+    def _take_turn(self) -> tuple[_Subscription, object] | None:
+        while self._turns:
+            subscription = next(iter(self._turns))
+            del self._turns[subscription]
+            change = subscription.queue.take()
+            if subscription.queue:
+                self._turns[subscription] = None
+            if change is not None:
+                return subscription, change
+        return None
+
+
+# _model_types.py: Converts between JSON and the type of a typed copy, which is a pydantic model or a dataclass.
+
+_ModelClass = type[Any]
+_SHOWN_PROBLEMS = 5
+_REPAIR_IN_COPY = "assign a valid one to draft.value in an edit, or correct the key"
+
+
+class _ModelType:
+    """Does not import pydantic. A program that has a model has imported it already."""
+
+    def __init__(self, key: str, model: Any, repair: str = _REPAIR_IN_COPY) -> None:
+        self._key = key
+        # The advice for a stored value that does not fit.
+        self._repair = repair
+        self.model: _ModelClass = model
+        self._adapter = None
+        self.has_other_names = False
+        if _is_pydantic_type(model):
+            self._adapter = _adapter_for(model)
+            self._names = _name_reader(model)
+            self.has_other_names = self._names.has_other_names
+            _warn_once_of_lossy_fields(model)
+        elif dataclasses.is_dataclass(model):
+            self._load_dataclass = _dataclass_loader(cast(Any, model))
+        else:
+            name = getattr(model, "__name__", repr(model))
+            raise TypeError(f"the type of a document must be a pydantic 2 model or a dataclass, not {name}")
+
+    def read(self, stored: JSON) -> Any:
+        """Returns a new instance, or raises InvalidDocument."""
+        try:
+            return self.load(stored)
+        except (TypeError, ValueError) as error:
+            message = (
+                f"the value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)}); "
+                f"{self._repair}")
+            raise InvalidDocument(message, self._key, stored) from _printable_cause(error)
+
+    def refusal(self, error: Exception, stored: JSON) -> InvalidDocument:
+        message = (
+            f"the edit of {self._key} was discarded, because it is not a valid {self.model.__name__} "
+            f"({_describe_invalid(error)})")
+        return InvalidDocument(message, self._key, stored)
+
+    def invalid_initial(self, error: Exception) -> InvalidDocument:
+        message = f"the initial value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)})"
+        return InvalidDocument(message, self._key, None)
+
+    def load(self, value: JSON) -> Any:
+        if self._adapter is None:
+            return self._load_dataclass(value, "")
+        model: Any = self.model
+        readable = self._names.readable(value)
+        for place, used, ignored in readable.hidden:
+            _warn_of_field(
+                model, place,
+                f"has different values under {used!r} and {ignored!r} in {self._key}, and the copy ignores "
+                f"{ignored!r}; assign the correct value in an edit, and give the field one alias for both")
+        # A strict model accepts a string for a datetime only from JSON.
+        return self._adapter.validate_json(_encode_json(readable.value))
+
+    def dump(self, instance: Any, *, checks_types: bool) -> JSON:
+        """`load` checks the rest, but pydantic's would convert a field of the wrong type instead of refusing it."""
+        if not isinstance(instance, self.model):
+            raise TypeError(f"draft.value is a {type(instance).__name__}")
+        if self._adapter is None:
+            return _dump_dataclass(instance)
+        version = sys.modules["pydantic"].VERSION
+        if checks_types and re.match(r"2\.[0-6](?!\d)", version):
+            raise TypeError(f"editing a typed copy needs pydantic 2.7 or later, not {version}; upgrade pydantic")
+        return self._adapter.dump_python(
+            instance, mode="json", by_alias=True, round_trip=True, warnings="error" if checks_types else False)
+
+
+@functools.lru_cache(maxsize=1000)
+def _dataclass_loader(model: Any) -> Callable[[JSON, str], Any]:
+    return _DataclassLoaders().loader(model)
+
+
+def _dump_dataclass(value: Any) -> JSON:
+    if isinstance(value, enum.Enum):
+        return _dump_dataclass(value.value)
+    if value is None or isinstance(value, (str, int, float)):
+        return value
+    if isinstance(value, datetime.datetime):
+        return value.isoformat()
+    if isinstance(value, (list, tuple, set, frozenset)):
+        return list(map(_dump_dataclass, value))
+    if isinstance(value, Mapping):
+        names = [name if isinstance(name, str) else json.dumps(name) for name in map(_dump_dataclass, value)]
+        return dict(zip(names, map(_dump_dataclass, value.values()), strict=True))
+    if dataclasses.is_dataclass(type(value)):
+        return {each.name: _dump_dataclass(getattr(value, each.name)) for each in dataclasses.fields(value)}
+    return _to_json(value)
+
+
+def _describe_invalid(error: Exception) -> str:
+    if not isinstance(error, getattr(sys.modules.get("pydantic_core"), "ValidationError", ())):
+        return " ".join(str(error).split())
+    invalid: Any = error
+    problems = [
+        ("".join(f"/{_escape_segment(str(name))}" for name in each["loc"]) or "the value") + f": {each['msg']}"
+        for each in invalid.errors()]
+    rest = len(problems) - _SHOWN_PROBLEMS
+    return "; ".join(problems[:_SHOWN_PROBLEMS]) + (f"; and {rest} more" if rest > 0 else "")
+
+
+# _row_maps.py: An immutable mapping whose changed versions are cheap.
+
+_Mapped = TypeVar("_Mapped")
+
+
+class _RowMap(Mapping[str, _Mapped]):
+    """Iterates in the byte order of its keys. Versions share a base, so a change costs O(sqrt(n)) on average."""
+
+    def __init__(self, base: dict[str, _Mapped], recent: dict[str, Any] | None = None, size: int | None = None) -> None:
+        self._base = base
+        # The differences from the base. _ABSENT hides a key.
+        self._recent = recent or {}
+        self._size = len(base) if size is None else size
+
+    def __getitem__(self, key: str) -> _Mapped:
+        item: _Mapped = self._recent[key] if key in self._recent else self._base[key]
+        if item is _ABSENT:
+            raise KeyError(key)
+        return item
+
+    def __len__(self) -> int:
+        return self._size
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._keys)
+
+    def __repr__(self) -> str:
+        return repr(dict(self))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return dict, (dict(self),)
+
+    @functools.cached_property
+    def _keys(self) -> list[str]:
+        return sorted(_overlaid(self._base, self._recent))
+
+    def _updated(self, changes: dict[str, Any]) -> _RowMap[_Mapped]:
+        """_ABSENT removes a key."""
+        changes = {key: item for key, item in changes.items() if item is not _ABSENT or key in self}
+        if not changes:
+            return self
+        recent = self._recent | changes
+        if len(recent) ** 2 > len(self._base):
+            return _RowMap(_overlaid(self._base, recent))
+        growth = sum((item is not _ABSENT) - (key in self) for key, item in changes.items())
+        return _RowMap(self._base, recent, self._size + growth)
+
+
+def _overlaid(base: dict[str, _Mapped], recent: dict[str, Any]) -> dict[str, _Mapped]:
+    merged = base | recent
+    for key, item in recent.items():
+        if item is _ABSENT:
+            del merged[key]
+    return merged
+
+
+# _live_collection.py: The rows of one collection, and how the hub's events change them. It has no I/O.
+
+_NO_ROW = _RowVersion()
+
+
+class _LiveCollection(_LiveView[_RowQueue]):
+    """The caller locks, except to read `rows` or `misfits`, which an update replaces."""
+
+    def __init__(self, name: str, query: dict[str, JSON], model: _ModelType | None) -> None:
+        super().__init__(name, "", is_read_only=True)
+        self.query = query
+        self._model = model
+        self._is_open = False
+        self.versions: dict[str, _RowVersion] = {}
+        self.rows: _RowMap[Any] = _RowMap({})
+        self.misfits: _RowMap[InvalidDocument] = _RowMap({})
+        self.cursor: str | None = None
+
+    @property
+    def is_open(self) -> bool:
+        return self._is_open
+
+    def status(self) -> CopyStatus:
+        store_error = None if self.store is None else self.store.error
+        return CopyStatus(self.is_connected, 0, 0, self.error or store_error or self.token_error)
+
+    def leave_stream(self) -> None:
+        self._is_open = False
+
+    def receive_rows(self, event: dict[str, JSON]) -> None:
+        if not (self._is_open or event.get("opened")):
+            return
+        self._is_open = True
+        self.is_connected = True
+        self.is_new = False
+        rows = dict.fromkeys(self.versions) | event["rows"] if event.get("reset") else event["rows"]
+        self.apply(rows, event["cursor"])
+        if self.store is not None:
+            self.store.note_change()
+        self.notify()
+
+    def apply(self, rows: dict[str, JSON], cursor: str) -> None:
+        """None removes a row. A row that has not changed keeps its instance."""
+        changes = {}
+        for key, row in rows.items():
+            before = self.versions.get(key, _NO_ROW)
+            if _is_same(before.json, _ABSENT if row is None else row):
+                continue
+            if row is None:
+                changes[key] = self.versions.pop(key), _NO_ROW
+            else:
+                self.versions[key] = self._decode(key, _freeze(row))
+                changes[key] = before, self.versions[key]
+        self.rows = self.rows._updated({key: after.row for key, (_, after) in changes.items()})
+        self.misfits = self.misfits._updated({key: after.misfit or _ABSENT for key, (_, after) in changes.items()})
+        self.cursor = cursor
+        for queue in self.queues:
+            queue.put(changes, cursor)
+
+    def _decode(self, key: str, row: JSON) -> _RowVersion:
+        if self._model is None:
+            return _RowVersion(row, row)
+        try:
+            return _RowVersion(row, self._model.load(row))
+        except Exception as error:  # noqa: BLE001, because a validator must not stop the client's other copies
+            message = f"the row of {key} is not a valid {self._model.model.__name__} ({_describe_invalid(error)})"
+            misfit = InvalidDocument(message, key, row)
+            misfit.__cause__ = _printable_cause(error)
+            return _RowVersion(row, misfit=misfit)
 
 
 # _callers.py: Tells apart the threads and asyncio tasks that share an object.
@@ -9399,38 +9924,28 @@ def _combined_rejection(*groups: _Rejections) -> EditRejected | None:
 
 # _live_copy.py: Reports what happens to one copy: to the log, to its waiting callers and to the readers of its changes.
 
-class _LiveCopy:
-    """The part of a copy that the program's calls and the background loops share. The caller locks."""
+class _LiveCopy(_LiveView[_ChangeQueue]):
+    """The caller locks."""
+
+    store: _CopyStore[_StoreRecorder] | None
 
     def __init__(self, agent: str, key: str, kind: _CopyKind, *, is_read_only: bool = False) -> None:
-        self.own_id = secrets.token_hex(8)
-        self.agent = agent
+        super().__init__(f"the copy of {key}", agent, is_read_only=is_read_only)
         self.key = key
-        self.is_read_only = is_read_only
         self.state = _CopyState(key, kind)
-        self.store: _CopyStore | None = None
-        # Whether no stream has opened the copy in this process.
-        self.is_new = True
-        # Unlike `state.is_open`, it stays true while a stored copy changes its ID.
-        self.is_connected = False
         self._has_tried_creating = False
-        # The permanent error that has stopped the copy.
-        self.error: Exception | None = None
-        # Why the latest attempt to connect has failed, until the copy is first opened.
-        self.connection_error: Exception | None = None
-        # Why the token function has not supplied a valid token for the latest attempt.
-        self.token_error: Exception | None = None
         # Why the hub had no room for the last edits.
         self.shortage: HubError | None = None
-        self.has_ended = False
-        # Whether the client is done telling the hub that the copy has ended.
-        self.is_released = False
         self.lost: collections.deque[JSON] = collections.deque(maxlen=_MAX_LOST_EDITS)
-        # Each is called after anything that a caller may wait for.
-        self.watchers: set[Callable[[], None]] = set()
-        # An iterator that the program has dropped leaves this set.
-        self.queues: weakref.WeakSet[_ChangeQueue] = weakref.WeakSet()
         self.rejections = _RejectionRouter()
+
+    @property
+    def is_open(self) -> bool:
+        return self.state.is_open
+
+    @property
+    def has_pending_edits(self) -> bool:
+        return bool(self.state.edits.pending)
 
     @property
     def id(self) -> str:
@@ -9463,10 +9978,8 @@ class _LiveCopy:
             self.store.note_change()
         self.notify()
 
-    def disconnect(self) -> None:
-        self.is_connected = False
+    def leave_stream(self) -> None:
         self.state.disconnect()
-        self.notify()
 
     def receive_update(self, update: dict[str, JSON], now: float = 0.0) -> None:
         shown = self.state.edits.value
@@ -9486,18 +9999,6 @@ class _LiveCopy:
         if effects is not None:
             self._report(effects, shown, self.state.edits.confirmed, self.agent)
         return effects is not None
-
-    def end(self, error: Exception | None) -> None:
-        if error is not None and (self.store is not None or not self.is_new):
-            _log.warning("the copy of %s has stopped: %s", self.key, error)
-        self.error = error
-        self.token_error = None
-        self.has_ended = True
-        self.disconnect()
-
-    def notify(self) -> None:
-        for watcher in list(self.watchers):
-            watcher()
 
     def take_rejection(self) -> EditRejected | None:
         """Returns the rejections that no caller has learned of, as one error."""
@@ -9531,102 +10032,6 @@ class _LiveCopy:
         self.notify()
 
 
-# _sync/copy_callbacks.py: Calls the callbacks of a client's copies, away from the loops that those callbacks may wait
-# for.
-
-@dataclass(eq=False)
-class _Subscription:
-    copy: _LiveCopy
-    callback: Callable[[Any], object]
-    queue: _ChangeQueue | _StatusQueue
-
-
-class _Dispatcher:
-    """Runs one callback at a time. Its thread or task starts with the first change, and ends with the last copy."""
-
-    def __init__(self, runtime: _Runtime, lock: threading.RLock) -> None:
-        self._runtime = runtime
-        self._lock = lock
-        self._loop = runtime.current_loop()
-        self._inbox = _Inbox()
-        self._subscriptions: set[_Subscription] = set()
-        # The subscriptions that have changes, in the order of their turns.
-        self._turns: dict[_Subscription, None] = {}
-        self._is_running = False
-        self._is_idle = False
-
-    def subscribe(
-        self, copy: _LiveCopy, queue: _ChangeQueue | _StatusQueue, callback: Callable[[Any], object]
-    ) -> Callable[[], None]:
-        subscription = _Subscription(copy, callback, queue)
-
-        def watch() -> None:
-            if (subscription not in self._turns or not self._is_running) and queue:
-                self._turns[subscription] = None
-                self._wake()
-            if copy.has_ended:
-                self._subscriptions.discard(subscription)
-                self._wake()
-
-        def unsubscribe() -> None:
-            with self._lock:
-                if isinstance(queue, _ChangeQueue):
-                    copy.queues.discard(queue)
-                copy.watchers.discard(watch)
-                self._subscriptions.discard(subscription)
-                self._turns.pop(subscription, None)
-                self._wake()
-
-        with self._lock:
-            if not copy.has_ended:
-                if isinstance(queue, _ChangeQueue):
-                    copy.queues.add(queue)
-                copy.watchers.add(watch)
-                self._subscriptions.add(subscription)
-        return unsubscribe
-
-    def _wake(self) -> None:
-        if self._turns and not self._is_running:
-            self._is_running = True
-            self._runtime.call_in(self._loop, lambda: self._runtime.background("moaiflow-copy-callbacks", self._run))
-        elif self._is_idle:
-            self._is_idle = False
-            self._inbox.wake()
-
-    def _run(self) -> None:
-        while True:
-            with self._lock:
-                turn = self._take_turn()
-                self._is_idle = turn is None
-                if turn is None and not self._subscriptions:
-                    self._is_running = False
-                    return
-            if turn is None:
-                self._inbox.wait(60.0)
-                continue
-            subscription, change = turn
-            try:
-                subscription.callback(change)
-            except (Exception, WaitEnded, SystemExit):  # noqa: BLE001, because the other callbacks must still run
-                kind = "change" if isinstance(subscription.queue, _ChangeQueue) else "status"
-                _log.exception("a %s callback of the copy of %s has failed", kind, subscription.copy.key)
-            except BaseException:
-                # The task was cancelled, or the callback awaited a cancelled one. The next change starts another.
-                self._is_running = False
-                raise
-
-    def _take_turn(self) -> tuple[_Subscription, object] | None:
-        while self._turns:
-            subscription = next(iter(self._turns))
-            del self._turns[subscription]
-            change = subscription.queue.take()
-            if subscription.queue:
-                self._turns[subscription] = None
-            if change is not None:
-                return subscription, change
-        return None
-
-
 # _copy_requests.py: The requests that a client sends for its copies.
 
 @dataclass
@@ -9637,9 +10042,24 @@ class _CopyRequest:
     body: dict[str, JSON]
     # A field that the hub's response has.
     has: str
-    copies: list[_LiveCopy] = field(default_factory=list)
+    copies: Sequence[_AnyView] = ()
     edits: _EditRequest | None = None
     idempotency_key: str | None = None
+
+    @property
+    def copy(self) -> _LiveCopy:
+        """The copy whose edits or initial value the request has."""
+        copy, = self.copies
+        assert isinstance(copy, _LiveCopy)
+        return copy
+
+    @property
+    def collects(self) -> bool:
+        return self.path == "/copies/collect"
+
+    @property
+    def opened_ids(self) -> list[str]:
+        return [entry["copy_id"] for entry in ([self.body] if self.collects else self.body["copies"])]
 
     @property
     def creates(self) -> bool:
@@ -9651,11 +10071,16 @@ class _CopyRequest:
 
     @property
     def opens(self) -> bool:
-        return self.path in ("/copies/open", "/copies/watch")
+        return self.collects or self.path in ("/copies/open", "/copies/watch")
 
     @property
     def closes(self) -> bool:
         return self.path in ("/copies/close", "/copies/unwatch")
+
+
+def _collect_request(collection: _LiveCollection, stream: str | None) -> _CopyRequest:
+    body = collection.query | _without_none(stream=stream, copy_id=collection.id, cursor=collection.cursor)
+    return _CopyRequest("/copies/collect", body, "collecting", [collection])
 
 
 def _create_request(copy: _LiveCopy) -> _CopyRequest:
@@ -9671,27 +10096,30 @@ def _create_request(copy: _LiveCopy) -> _CopyRequest:
     return _CopyRequest("/batch", body, "keys", [copy], idempotency_key=f"create-{copy.id}")
 
 
-# _copy_roster.py: The copies that share one stream, and the requests that are due for them. It has no I/O and no clock.
+# _copy_roster.py: The copies and collections that share one stream, and the requests that are due. It has no I/O and no
+# clock.
 
 _MAX_COPIES_PER_REQUEST = 1000
+_View = TypeVar("_View", bound=_AnyView)
 
 
 class _CopyRoster:
     """Its requests are sent one at a time, so an opening cannot overtake the copy's closing. The caller locks."""
 
     def __init__(self) -> None:
-        self.copies: dict[str, _LiveCopy] = {}
+        # To the hub, a collection is a read-only copy.
+        self.copies: dict[str, _AnyView] = {}
         # The ID of the stream, once it is ready.
         self.stream: str | None = None
         # Why the latest attempt to get a stream has failed.
         self._outage: Exception | None = None
         self._token_error: Exception | None = None
         # Dicts without values are ordered sets.
-        self._to_open: dict[_LiveCopy, None] = {}
-        self._to_close: dict[_LiveCopy, None] = {}
+        self._to_open: dict[_AnyView, None] = {}
+        self._to_close: dict[_AnyView, None] = {}
         self._turns: dict[_LiveCopy, None] = {}
         # The IDs that stored copies have left on this stream. Closing one would refuse the edits of a backup.
-        self._to_suspend: dict[str, _LiveCopy] = {}
+        self._to_suspend: dict[str, _AnyView] = {}
         # The IDs that the hub has not suspended. With hubs up to 0.6.0, only a new stream gets rid of them.
         self._stray_ids: set[str] = set()
         # The IDs that stored copies have left on this stream with pending edits, and so come back with their stores.
@@ -9701,9 +10129,9 @@ class _CopyRoster:
         # The IDs of the copies that confirm each sync request.
         self._to_confirm: dict[str, dict[str, None]] = {}
         # The copies of a rejected open request. Opening each alone shows which of them is at fault.
-        self._suspects: set[_LiveCopy] = set()
+        self._suspects: set[_AnyView] = set()
         # The time by which the stream must open each copy, earliest first.
-        self._deadlines: dict[_LiveCopy, float] = {}
+        self._deadlines: dict[_AnyView, float] = {}
 
     @property
     def is_empty(self) -> bool:
@@ -9719,14 +10147,14 @@ class _CopyRoster:
 
     @property
     def is_all_open(self) -> bool:
-        return all(copy.state.is_open for copy in reversed(self.copies.values()))
+        return all(copy.is_open for copy in reversed(self.copies.values()))
 
-    def needs_new_stream(self, copy: _LiveCopy) -> bool:
+    def needs_new_stream(self, copy: _AnyView) -> bool:
         """Whether the stream may still bring updates for an earlier opening, which the copy would take for its own."""
         return copy.id in self._unfinished_ids
 
-    def add(self, copy: _LiveCopy) -> None:
-        if copy.id in self.copies:
+    def add(self, copy: _AnyView) -> None:
+        if isinstance(copy, _LiveCopy) and copy.id in self.copies:
             detail = f"another copy of {copy.key} is sending the same stored edits; open this store after it is done"
             copy.end(StoreError("store_locked", detail))
             self.release([copy])
@@ -9739,13 +10167,14 @@ class _CopyRoster:
             # Otherwise each copy that an offline program opens would wait out the backoff.
             copy.connection_error = self._outage
 
-    def remove(self, copy: _LiveCopy, error: Exception | None = None) -> None:
+    def remove(self, copy: _AnyView, error: Exception | None = None) -> None:
         if self.copies.get(copy.id) is not copy:
             return
         del self.copies[copy.id]
         self._to_open.pop(copy, None)
-        self._turns.pop(copy, None)
-        self._paused.pop(copy, None)
+        if isinstance(copy, _LiveCopy):
+            self._turns.pop(copy, None)
+            self._paused.pop(copy, None)
         self._deadlines.pop(copy, None)
         self._suspects.discard(copy)
         copy.end(error)
@@ -9755,10 +10184,10 @@ class _CopyRoster:
             self._to_close[copy] = None
         else:
             self._to_suspend[copy.id] = copy
-            if copy.state.edits.pending:
+            if copy.has_pending_edits:
                 self._unfinished_ids.add(copy.id)
 
-    def release(self, copies: Iterable[_LiveCopy] | None = None) -> None:
+    def release(self, copies: Iterable[_AnyView] | None = None) -> None:
         """Stops telling the hub that these copies, or all removed copies, have closed."""
         if copies is None:
             self._end_suspensions(list(self._to_suspend))
@@ -9808,31 +10237,39 @@ class _CopyRoster:
         self.release([copy for copy in self._to_close if copy.is_read_only])
         self._end_suspensions(list(self._to_suspend))
         for copy in self.copies.values():
-            (copy.state if is_restart else copy).disconnect()
+            (copy.leave_stream if is_restart else copy.disconnect)()
 
     def receive_event(self, name: str, event: dict[str, JSON], now: float) -> None:
         """Raises _MustReconnect if a patch does not fit."""
         for copy_id in event["copies"]:
             if (copy := self.copies.get(copy_id)) is None:
                 continue
-            if name == "sync":
-                copy.state.receive_sync(event["request_id"])
-            else:
-                try:
-                    copy.receive_update(event, now)
-                except HubError as error:
-                    self.remove(copy, error)
-                if event.get("opened"):
-                    self._deadlines.pop(copy, None)
-            self._continue(copy)
+            if name == "refused":
+                self.remove(copy, HubError(422, {"code": "invalid", "detail": event["detail"]}))
+            elif isinstance(copy, _LiveCopy):
+                self._receive_copy_event(copy, name, event, now)
+            elif isinstance(copy, _LiveCollection) and name == "rows":
+                copy.receive_rows(event)
+            if event.get("opened"):
+                self._deadlines.pop(copy, None)
+
+    def _receive_copy_event(self, copy: _LiveCopy, name: str, event: dict[str, JSON], now: float) -> None:
+        if name == "sync":
+            copy.state.receive_sync(event["request_id"])
+        else:
+            try:
+                copy.receive_update(event, now)
+            except HubError as error:
+                self.remove(copy, error)
+        self._continue(copy)
 
     def check_openings(self, now: float) -> None:
         # Reconnecting earlier would end the flush of a stored copy that is closing.
-        if self._stray_ids and not any(copy.state.edits.pending for copy in self.copies.values()):
+        if self._stray_ids and not any(copy.has_pending_edits for copy in self.copies.values()):
             raise _MustReconnect("the hub has not suspended a stored copy, and full syncs would wait for it")
         for copy, deadline in itertools.islice(self._deadlines.items(), 1):
             if now > deadline:
-                raise _MustReconnect(f"the stream did not open the copy of {copy.key} in time")
+                raise _MustReconnect(f"the stream did not open {copy.name} in time")
 
     # Requests
 
@@ -9862,7 +10299,10 @@ class _CopyRoster:
 
     def _open_request(self) -> _CopyRequest:
         first = next(iter(self._to_open))
-        copies = [first] if first in self._suspects else _of_first_agent(self._to_open)
+        if isinstance(first, _LiveCollection):
+            return _collect_request(first, self.stream)
+        due = [first] if first in self._suspects else self._to_open
+        copies = _of_first_agent(copy for copy in due if isinstance(copy, _LiveCopy))
         if uncreated := next((copy for copy in copies if copy.must_create_key), None):
             return _create_request(uncreated)
         entries = [{"copy_id": copy.id, "state_key": copy.key} | copy.state.open_entry() for copy in copies]
@@ -9897,7 +10337,7 @@ class _CopyRoster:
         """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
         self.note_attempt(None)
         if request.edits is not None:
-            copy = request.copies[0]
+            copy = request.copy
             copy.state.receive_response(request.edits, response)
             copy.shortage = None
             copy.notify()
@@ -9905,7 +10345,7 @@ class _CopyRoster:
             edits = request.body["edits"]
             return not edits or bool(response["accepted"] >= edits[0]["n"])
         if request.creates:
-            request.copies[0].note_creation(response["cursor"])
+            request.copy.note_creation(response["cursor"])
         elif request.suspends:
             self._end_suspensions(request.body["copies"])
         elif request.closes:
@@ -9913,21 +10353,21 @@ class _CopyRoster:
         elif request.opens and request.body["stream"] == self.stream:
             if any(copy.id in self._stray_ids for copy in request.copies):
                 raise _MustReconnect("the stream still has an earlier opening of a stored copy")
-            for copy, entry in zip(request.copies, request.body["copies"], strict=True):
+            for view, id in zip(request.copies, request.opened_ids, strict=True):
                 # The stream may have been faster, and have finished that ID.
-                if copy.id != entry["copy_id"]:
+                if view.id != id:
                     continue
-                self._to_open.pop(copy, None)
-                self._suspects.discard(copy)
-                if not (copy.state.is_open or copy.has_ended):
-                    self._deadlines[copy] = open_deadline
+                self._to_open.pop(view, None)
+                self._suspects.discard(view)
+                if not (view.is_open or view.has_ended):
+                    self._deadlines[view] = open_deadline
         return True
 
     def receive_error(self, request: _CopyRequest, error: HubError | Unreachable, now: float) -> bool:
         """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
         self.note_attempt(error)
         if request.edits is not None:
-            return self._receive_edits_error(request.copies[0], request.edits, error, now)
+            return self._receive_edits_error(request.copy, request.edits, error, now)
         # The initial value of a stored copy waits for room, like its edits.
         is_transient = _is_transient(error) or (isinstance(error, HubError) and error.code == "over_quota")
         if request.suspends and not (is_transient and self.copies):
@@ -9939,7 +10379,7 @@ class _CopyRoster:
         elif (request.opens or request.creates) and is_transient:
             self.report_outage(error)
         elif request.creates and isinstance(error, HubError):
-            self._receive_creation_error(request.copies[0], error)
+            self._receive_creation_error(request.copy, error)
         elif request.opens and len(request.copies) > 1:
             self._suspects.update(copy for copy in request.copies if not copy.has_ended)
         elif request.opens:
@@ -9962,7 +10402,7 @@ class _CopyRoster:
     def _receive_creation_error(self, copy: _LiveCopy, error: HubError) -> None:
         # An agent may be allowed to read a key that it must not write.
         if error.code != "condition_failed" and error.status != 403:
-            if error.status == 401 or not copy.state.edits.pending:
+            if error.status == 401 or not copy.has_pending_edits:
                 self.remove(copy, error)
                 return
             # Otherwise the store's edits would never get an outcome.
@@ -9997,11 +10437,12 @@ class _CopyRoster:
                 copy.notify()
 
 
-def _of_first_agent(copies: dict[_LiveCopy, None]) -> list[_LiveCopy]:
+def _of_first_agent(copies: Iterable[_View]) -> list[_View]:
     """The copies that can share a request with the first one."""
-    first = next(iter(copies))
-    alike = (copy for copy in copies if (copy.agent, copy.is_read_only) == (first.agent, first.is_read_only))
-    return list(itertools.islice(alike, _MAX_COPIES_PER_REQUEST))
+    rest = iter(copies)
+    first = next(rest)
+    alike = (copy for copy in rest if (copy.agent, copy.is_read_only) == (first.agent, first.is_read_only))
+    return [first, *itertools.islice(alike, _MAX_COPIES_PER_REQUEST - 1)]
 
 
 # _consistency.py: Session consistency: in a cluster, a client reads its own writes on whichever hub it reaches.
@@ -10498,8 +10939,8 @@ def _finish_backup(file: IO[bytes]) -> int:
     return size
 
 
-# _sync/copy_link.py: The two background loops that serve all copies of one client in one swarm. One loop reads the
-# event stream, and applies each update itself. The other sends the requests.
+# _sync/copy_link.py: The two background loops that serve all copies and collections of one client in one swarm. One
+# loop reads the event stream, and applies each update itself. The other sends the requests.
 
 _MIN_HEARTBEAT_MS = 100
 _MAX_HEARTBEAT_MS = 60_000
@@ -10546,7 +10987,7 @@ class _CopyLink:
             loop = functools.partial(self._repeat, step)
             self._resources.callback(self._client._runtime.background(f"moaiflow-copy-{name}", loop, at_shutdown))
 
-    def add(self, copy: _LiveCopy) -> None:
+    def add(self, copy: _AnyView) -> None:
         with self._lock:
             if self._roster.needs_new_stream(copy):
                 self._stream_waits.end()
@@ -10558,7 +10999,7 @@ class _CopyLink:
             self._roster.schedule(copy)
             self._wake_sender()
 
-    def remove(self, copy: _LiveCopy) -> None:
+    def remove(self, copy: _AnyView) -> None:
         """Ends the copy, and tells the hub in the background."""
         with self._lock:
             self._roster.remove(copy)
@@ -10645,7 +11086,9 @@ class _CopyLink:
                                 self._check_end(event.get("reason"))
                                 return
                             self._receive_event(stream, name, event)
-                        self._roster.check_openings(time.monotonic())
+                        # A large opening may still be arriving over a slow connection.
+                        if not parser.is_within_line:
+                            self._roster.check_openings(time.monotonic())
                         self._wake_sender()
             raise _AttemptFailed(http.client.HTTPException("the stream ended unexpectedly"))
         except BaseException as error:
@@ -10668,7 +11111,7 @@ class _CopyLink:
             self._request_waits = _Waits(self._waits)
             self._roster.connect(stream)
             self._send_now()
-        elif name in ("update", "sync") and not self._stream_waits.is_ended:
+        elif name in ("update", "sync", "rows", "refused") and not self._stream_waits.is_ended:
             if self._client._consistency.positions:
                 self._client._consistency.record(self._path, event.get("cursor"))
             self._roster.receive_event(name, event, time.monotonic())
@@ -10741,9 +11184,10 @@ class _CopyLink:
             self._has_suspect_connections = False
             self._client._runtime.transport.discard_idle()
         try:
-            response = self._client._call(
-                "POST", self._swarm_path + request.path, request.body, key=request.idempotency_key, has=request.has,
-                patience=0, is_idempotent=True, waits=waits, is_interruptible=True)
+            with _needing_collections() if request.collects else contextlib.nullcontext():
+                response = self._client._call(
+                    "POST", self._swarm_path + request.path, request.body, key=request.idempotency_key,
+                    has=request.has, patience=0, is_idempotent=True, waits=waits, is_interruptible=True)
         except (HubError, Unreachable) as error:
             if _is_transient(error) and not (self._request_backoff.has_started or self._failures or self.has_stopped):
                 _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, error)
@@ -10753,7 +11197,7 @@ class _CopyLink:
             return self._roster.receive_response(request, response, time.monotonic() + self._client.timeout)
 
 
-# _sync/copy_registry.py: Keeps the open copies of one client in one process, and closes them together.
+# _sync/copy_registry.py: Keeps the open copies and collections of one client in one process, and closes them together.
 
 class _CopyRegistry:
     """Tasks belong to an event loop, so each loop has its own links and dispatcher. Threads all have the loop None."""
@@ -10763,7 +11207,7 @@ class _CopyRegistry:
         self._client = client
         self._runtime = client._runtime
         # The loop of each copy.
-        self._copies: dict[_CopyLifecycle, object] = {}
+        self._copies: dict[_ViewLifecycle[Any], object] = {}
         self._links: dict[tuple[object, str], _CopyLink] = {}
         self._dispatchers: dict[object, _Dispatcher] = {}
         self._cancel_exit_handler: Callable[[], object] | None = None
@@ -10772,7 +11216,7 @@ class _CopyRegistry:
     def of(client: _StreamingClient) -> _CopyRegistry:
         return client._runtime.attachment(_CopyRegistry, functools.partial(_CopyRegistry, client))
 
-    def add(self, copy: _CopyLifecycle, swarm: str) -> tuple[_CopyLink, _Dispatcher]:
+    def add(self, copy: _ViewLifecycle[Any], swarm: str) -> tuple[_CopyLink, _Dispatcher]:
         # Unlike atexit, this also runs when a multiprocessing child ends. The import is slow.
         from multiprocessing.util import Finalize
 
@@ -10793,7 +11237,7 @@ class _CopyRegistry:
                 self._dispatchers[loop] = _Dispatcher(self._runtime, self.lock)
             return link, self._dispatchers[loop]
 
-    def forget(self, copy: _CopyLifecycle) -> None:
+    def forget(self, copy: _ViewLifecycle[Any]) -> None:
         with self.lock:
             loop = self._copies.pop(copy, None)
             self._links = {key: link for key, link in self._links.items() if not link.has_stopped}
@@ -10803,7 +11247,7 @@ class _CopyRegistry:
                 self._cancel_exit_handler()
                 self._cancel_exit_handler = None
 
-    def open_stores(self) -> dict[_CopyLifecycle, _StoreFile]:
+    def open_stores(self) -> dict[_ViewLifecycle[Any], _StoreFile]:
         """The store of each copy that is not closing."""
         with self.lock:
             return {copy: copy._store.file for copy in self._copies if copy._store and not copy._is_closing}
@@ -10822,7 +11266,7 @@ class _CopyRegistry:
             copy._abandon()
 
 
-def _close_copies(copies: Sequence[_CopyLifecycle]) -> None:
+def _close_copies(copies: Sequence[_ViewLifecycle[Any]]) -> None:
     """Closes copies, and raises the first error. It waits only once for a hub that is down."""
     errors: list[Exception] = []
     is_slow = False
@@ -10839,7 +11283,7 @@ def _close_copies(copies: Sequence[_CopyLifecycle]) -> None:
             except Exception as error:  # noqa: BLE001, because it is raised below
                 is_outage = isinstance(error, (HubError, Unreachable)) and _is_transient(error)
                 is_slow = is_slow or is_outage
-                if copy._edits.pending and not copy._has_stopped:
+                if copy._live.has_pending_edits and not copy._has_stopped:
                     is_down = is_down or is_outage
                     if copy._store is None:
                         errors.append(error)
@@ -11157,6 +11601,408 @@ def _is_zero(default: JSON) -> bool:
         with contextlib.suppress(ValueError):
             return not parse(default)
     return not default
+
+
+# _collection_store.py: The store of a collection. It is only a cache, so a log that is damaged or has another query is
+# emptied.
+
+class _CollectionFile(_StoreFile):
+    """Its log has its own name, so that even a damaged one cannot be mistaken for a copy's."""
+
+    _log_name = _COLLECTION_LOG
+
+    @staticmethod
+    def is_in(folder: Path) -> bool:
+        return _CollectionFile(folder, None).has_log and not _StoreFile(folder, None).has_log
+
+    def _check_folder(self) -> None:
+        if (self.folder / _STORE_LOG).exists() or self.damaged_logs():
+            raise self.error("store_mismatch", "belongs to a copy; give each collection its own folder")
+
+    def _read_and_repair(self) -> list[dict[str, JSON]]:
+        try:
+            records, is_intact = self._parse_log(self._path.read_bytes())
+        except StoreError:
+            records, is_intact = [], False
+        if not (is_intact and all(map(_is_rows_record, records))):
+            records = []
+            self._size = 0
+        self._drop_unread()
+        return records
+
+
+def _is_rows_record(record: dict[str, JSON]) -> bool:
+    return isinstance(record.get("rows"), dict) and isinstance(record.get("cursor"), str | None)
+
+
+def _collection_owner(swarm: str, label: str, query: dict[str, JSON]) -> dict[str, JSON]:
+    # As a string, the query tells true from 1.
+    text = json.dumps(query, sort_keys=True)
+    return {"swarm": swarm, "agent": None, "key": label, "kind": "collection", "query": text}
+
+
+class _CollectionRecorder:
+    """Each record has a cursor, and the rows that have changed up to it. The caller locks."""
+
+    def __init__(self, live: _LiveCollection) -> None:
+        self._live = live
+        self._unsaved = _RowQueue()
+
+    def restore(self, records: list[dict[str, JSON]], initial: JSON, now: float, clock_offset: float) -> None:
+        if records and (cursor := records[-1].get("cursor")):
+            self._live.apply({key: row for record in records for key, row in record["rows"].items()}, cursor)
+        self._live.queues.add(self._unsaved)
+
+    def next_record(self, clock_offset: float, *, is_whole: bool) -> _StoreRecord:
+        """If the record is not saved, the next one must be whole."""
+        changed = self._unsaved.take_keys()
+        versions = self._live.versions
+        rows = {key: versions[key].json if key in versions else None for key in (versions if is_whole else changed)}
+        return _StoreRecord({"cursor": self._live.cursor, "rows": rows}, is_whole, newest_edit=0)
+
+    def note_saved(self, record: _StoreRecord) -> None:
+        """Nothing waits for the rows to be on disk."""
+
+
+# _sync/view_lifecycle.py: Opens and closes a copy or a collection, and passes its changes to the program.
+
+# The seconds for which an opening with a store waits for the hub's current value.
+_STORED_OPEN_TIMEOUT = 2.0
+# The seconds after which a disk counts as hung.
+_DISK_TIMEOUT = 60.0
+_Live = TypeVar("_Live", bound=_AnyView)
+
+
+class _ViewLifecycle(Generic[_Live]):
+    def __init__(self, client: _StreamingClient, swarm: str, live: _Live) -> None:
+        self._client = client
+        self._swarm = swarm
+        self._process = os.getpid()
+        self._live = live
+        self._is_closing = False
+        self._has_stopped = False
+        self._registry = _CopyRegistry.of(client)
+        self._lock = self._registry.lock
+
+    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+        # Rejected and undelivered edits are also logged, so they need not replace the block's error.
+        with contextlib.nullcontext() if error is None else contextlib.suppress(Exception):
+            self.close()
+
+    @property
+    def status(self) -> CopyStatus:
+        """Whether it is connected, how many edits wait, and why it has stopped or cannot save."""
+        with self._reading():
+            return self._live.status()
+
+    def _reading(self) -> contextlib.AbstractContextManager[object]:
+        """A forked process has no background loops, and its copy of the lock may be held forever."""
+        return self._lock if os.getpid() == self._process else contextlib.nullcontext()
+
+    # Opening and closing
+
+    @property
+    def _patience(self) -> float:
+        # A client that does not retry still needs time for one attempt.
+        return self._client.patience or self._client.timeout
+
+    def _open(self, initial: JSON) -> None:
+        """`initial` is the frozen value with which a new store starts, or _ABSENT."""
+        if self._store is not None:
+            self._load(self._store, initial)
+        with self._lock:
+            self._link, self._dispatcher = self._registry.add(self, self._swarm)
+        try:
+            self._wait_for_first_attempt()
+        except BaseException as error:
+            self._stop()
+            try:
+                if isinstance(error, Exception):
+                    self._wait_for_release(_EXIT_TIMEOUT)
+            finally:
+                self._abandon()
+            raise
+        if self._store is not None:
+            self._store.file.lock.note_open()
+
+    def _wait_for_first_attempt(self) -> None:
+        live = self._live
+
+        def has_outcome() -> bool:
+            return live.has_ended or not live.is_new
+
+        def has_tried() -> bool:
+            return has_outcome() or live.connection_error is not None or self._is_store_wanted
+
+        if self._store is not None:
+            self._wait_until(has_tried, _STORED_OPEN_TIMEOUT)
+            # A program must be able to read the edits that the hub will never take.
+            if self._has_stored_edits:
+                return
+        else:
+            self._wait_until(has_outcome, self._client.patience)
+            # An attempt that times out is followed by a probe, which finds the cause.
+            attempt = self._client.timeout + 2 * _PROBE_TIMEOUT
+            self._wait_until(has_tried, attempt)
+            if not has_outcome():
+                raise live.connection_error or self._stall_error(self._client.patience + attempt)
+        self._check_open()
+
+    def close(self) -> None:
+        if os.getpid() == self._process and not self._has_stopped:
+            _close_copies([self])
+
+    def _stop_editing(self) -> bool:
+        """Returns whether edits are pending."""
+        with self._lock:
+            self._is_closing = True
+            return self._live.has_pending_edits
+
+    def _stop(self) -> None:
+        with self._lock:
+            if self._has_stopped:
+                return
+            self._is_closing = True
+            self._has_stopped = True
+            self._link.remove(self._live)
+        self._offer_store()
+        self._note_stop()
+
+    def _wait_for_release(self, timeout: float) -> bool:
+        return self._wait_until(lambda: self._live.is_released, timeout)
+
+    def _abandon(self) -> None:
+        """Stops the copy without waiting for the hub."""
+        self._stop()
+        self._link.stop_if_unused()
+        self._registry.forget(self)
+        if self._store is not None:
+            self._store.close(5 * _EXIT_TIMEOUT)
+
+    def _check_process(self) -> None:
+        if os.getpid() != self._process:
+            raise RuntimeError(f"{self._live.name} belongs to the parent process; open another one")
+
+    def _check_error(self) -> None:
+        self._check_process()
+        if self._live.error is not None:
+            raise self._live.error.with_traceback(None)
+
+    def _check_readable(self) -> None:
+        """A program that is prepared to work offline can still read after a permanent error."""
+        self._check_process()
+        if not (self._live.has_pending_edits or self._store or self._client._tokens.function):
+            self._check_error()
+
+    def _check_open(self) -> None:
+        self._check_error()
+        if self._is_closing:
+            raise RuntimeError(f"{self._live.name} is closed; open another one")
+
+    # The store
+
+    @property
+    def _store(self) -> _CopyStore[Any] | None:
+        return self._live.store
+
+    def _note_store_step(self) -> None:
+        """The store's thread calls it with the lock."""
+        self._live.notify()
+
+    def _load(self, store: _CopyStore[Any], initial: JSON) -> None:
+        store.start(initial, self._note_store_step)
+        try:
+            self._wait_for_store(store, lambda: store.is_loaded, lambda: False)
+        except BaseException:
+            store.close(_EXIT_TIMEOUT)
+            raise
+
+    def _offer_store(self) -> None:
+        """Lets other openings in this process wait for the store."""
+        if self._store is not None:
+            self._store.file.lock.note_closing()
+
+    @property
+    def _is_store_wanted(self) -> bool:
+        return self._store is not None and self._store.file.lock.is_wanted
+
+    def _close_store(self) -> None:
+        if (store := self._store) is not None:
+            changes = store.save_now()
+            store.close(0)
+            self._wait_for_store(store, lambda: store.is_closed and store.saved >= changes, lambda: False)
+
+    def _wait_for_store(
+        self, store: _CopyStore[Any], is_done: Callable[[], bool], has_tried: Callable[[], bool]
+    ) -> None:
+        self._wait_until(lambda: is_done() or has_tried() or store.is_closed, _DISK_TIMEOUT)
+        with self._lock:
+            if not is_done():
+                error = store.error or store.file.error("store_failed", "does not respond; check the folder's disk")
+                raise error.with_traceback(None)
+
+    # Changes
+
+    def on_status(self, callback: Callable[[CopyStatus], object]) -> Callable[[], None]:
+        """Calls `callback` when `status` has changed, and returns a function that unsubscribes it.
+
+        It runs like the callbacks of `on_change`, but gets only the latest status if it falls behind.
+        """
+        self._check_process()
+        with self._lock:
+            queue = _StatusQueue(self._live.status)
+            return self._subscribe(queue, callback)
+
+    def _subscribe(self, queue: _ReaderQueue, callback: Callable[[Any], object]) -> Callable[[], None]:
+        return self._dispatcher.subscribe(self._live, queue, _Executor.adapt(callback))
+
+    def _follow(self, queue: _ChangeQueue | _RowQueue) -> Generator[Any, None, None]:
+        self._check_error()
+        with self._lock:
+            self._live.queues.add(queue)
+        return self._read_changes(queue)
+
+    def _read_changes(self, queue: _ChangeQueue | _RowQueue) -> Generator[Any, None, None]:
+        waits = self._client._runtime.waits
+        while True:
+            self._check_process()
+            with self._lock:
+                change = queue.take()
+                has_ended = self._live.has_ended
+            if change is not None:
+                yield change
+            elif has_ended:
+                self._check_error()
+                return
+            else:
+                waits.check()
+                self._wait_until(lambda: bool(queue) or self._live.has_ended, 60.0, waits)
+
+    def _wait_until(self, condition: Callable[[], bool], timeout: float, waits: _Waits | None = None) -> bool:
+        """Returns False if the time is up or `waits` has ended."""
+        deadline = time.monotonic() + timeout
+        inbox = _Inbox()
+
+        def watch() -> None:
+            if condition():
+                inbox.wake()
+
+        with self._lock:
+            self._live.watchers.add(watch)
+        try:
+            with waits.on_end(inbox.wake) if waits else contextlib.nullcontext():
+                while not condition():
+                    remaining = deadline - time.monotonic()
+                    if remaining <= 0 or (waits and waits.is_ended):
+                        return False
+                    inbox.wait(min(remaining, 60.0))
+            return True
+        finally:
+            self._live.watchers.discard(watch)
+
+    def _stall_error(self, seconds: float) -> Exception:
+        if error := self._live.token_error:
+            return error.with_traceback(None)
+        return Unreachable(
+            f"could not open {self._live.name} within {seconds:g} s; check that the hub at "
+            f"{self._client._endpoint.url} is running")
+
+    # A copy overrides these, because it can have edits.
+
+    @property
+    def _has_stored_edits(self) -> bool:
+        return False
+
+    def _synchronize(self, patience: float, *, may_stay_offline: bool = False) -> None:
+        """Waits for the outcomes of the edits."""
+
+    def _take_rejection(self) -> EditRejected | None:
+        return None
+
+    def _note_stop(self) -> None:
+        """Logs the edits that are lost."""
+
+
+# _sync/live_collections.py: The live rows of many keys, or of the open questions.
+
+# The allowed values of each field.
+_Conditions = Mapping[str, Collection[JSON]]
+
+
+class LiveCollection(_ViewLifecycle[_LiveCollection], Generic[_Row]):
+    """Read-only rows that follow the swarm. Get it from `State.collection` or `Swarm.question_collection`.
+
+    Any thread can read it. After a permanent error, such as a deleted swarm, `rows` and `misfits` raise that error,
+    unless the collection has a store or a token function.
+    """
+
+    def __init__(
+        self, client: _StreamingClient, swarm: str, source: Literal["state", "questions"], *, prefix: str = "",
+        type: _ModelClass | None = None, fields: Collection[str] | None = None, where: _Conditions | None = None,
+        store: str | os.PathLike[str] | None = None,
+    ) -> None:
+        if not isinstance(prefix, str):
+            raise TypeError(f"a prefix must be a string, not {prefix!r}")
+        conditions = {name: _listed(values) for name, values in where.items()} if isinstance(where, Mapping) else where
+        # A request that cannot be encoded would stop the client's copies. The hub checks the rest.
+        query = json.loads(_encode_json(
+            _without_none(source=source, prefix=prefix, fields=_listed(fields), where=conditions)))
+        label = "the open questions" if source == "questions" else f"{prefix}*"
+        live = _LiveCollection(f"the collection of {label}", query, None if type is None else _ModelType(label, type))
+        super().__init__(client, swarm, live)
+        if store is not None:
+            file = _CollectionFile(store, _collection_owner(swarm, label, query))
+            live.store = _CopyStore(file, _CollectionRecorder(live), self._lock)
+
+    def __enter__(self) -> LiveCollection[_Row]:
+        return self
+
+    @property
+    def rows(self) -> Mapping[str, _Row]:
+        """The matching rows in the order of their keys, without a request.
+
+        The result is a snapshot that later updates leave alone, and taking one copies nothing. Snapshots share the
+        instances of a typed collection, so do not change those.
+        """
+        self._check_readable()
+        return self._live.rows
+
+    @property
+    def misfits(self) -> Mapping[str, InvalidDocument]:
+        """A snapshot of the matching rows that do not fit the type. Each error has the row's JSON in `value`."""
+        self._check_readable()
+        return self._live.misfits
+
+    @property
+    def cursor(self) -> str | None:
+        """The position of the last update. It is None if the collection has opened offline from an empty store."""
+        return self._live.cursor
+
+    def on_change(self, callback: Callable[[CollectionChange[_Row]], object]) -> Callable[[], None]:
+        """Calls `callback` after the rows or misfits have changed, and returns a function that unsubscribes it.
+
+        It runs like the callbacks of a copy. If it falls behind, it gets several changes as one.
+        """
+        self._check_error()
+        return self._subscribe(_RowQueue(), callback)
+
+    def changes(self) -> Generator[CollectionChange[_Row], None, None]:
+        """Yields the changes after this call, until the collection closes. Raises the error that stops it.
+
+        A reader that falls behind gets several changes as one.
+        """
+        return self._follow(_RowQueue())
+
+    def close(self) -> None:
+        """Stops following the swarm, and closes the store. Raises `StoreError` if the rows cannot be saved."""
+        super().close()
+
+
+def _listed(values: JSON) -> JSON:
+    """A set gets the same order in each process, because a changed query empties the store."""
+    if isinstance(values, (str, bytes, Mapping)) or not isinstance(values, Collection):
+        return values
+    return sorted(values, key=_encode_json)
 
 
 # _task_retries.py: Decides when a task is retried after its handler has failed.
@@ -12473,113 +13319,6 @@ def _needs_whole_values(error: HubError) -> bool:
     return error.code in _FORM_ERRORS and not error._may_have_applied
 
 
-# _model_types.py: Converts between JSON and the type of a typed copy, which is a pydantic model or a dataclass.
-
-_ModelClass = type[Any]
-_SHOWN_PROBLEMS = 5
-_REPAIR_IN_COPY = "assign a valid one to draft.value in an edit, or correct the key"
-
-
-class _ModelType:
-    """Does not import pydantic. A program that has a model has imported it already."""
-
-    def __init__(self, key: str, model: Any, repair: str = _REPAIR_IN_COPY) -> None:
-        self._key = key
-        # The advice for a stored value that does not fit.
-        self._repair = repair
-        self.model: _ModelClass = model
-        self._adapter = None
-        self.has_other_names = False
-        if _is_pydantic_type(model):
-            self._adapter = _adapter_for(model)
-            self._names = _name_reader(model)
-            self.has_other_names = self._names.has_other_names
-            _warn_once_of_lossy_fields(model)
-        elif dataclasses.is_dataclass(model):
-            self._load_dataclass = _dataclass_loader(cast(Any, model))
-        else:
-            name = getattr(model, "__name__", repr(model))
-            raise TypeError(f"the type of a document must be a pydantic 2 model or a dataclass, not {name}")
-
-    def read(self, stored: JSON) -> Any:
-        """Returns a new instance, or raises InvalidDocument."""
-        try:
-            return self.load(stored)
-        except (TypeError, ValueError) as error:
-            message = (
-                f"the value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)}); "
-                f"{self._repair}")
-            raise InvalidDocument(message, self._key, stored) from _printable_cause(error)
-
-    def refusal(self, error: Exception, stored: JSON) -> InvalidDocument:
-        message = (
-            f"the edit of {self._key} was discarded, because it is not a valid {self.model.__name__} "
-            f"({_describe_invalid(error)})")
-        return InvalidDocument(message, self._key, stored)
-
-    def invalid_initial(self, error: Exception) -> InvalidDocument:
-        message = f"the initial value of {self._key} is not a valid {self.model.__name__} ({_describe_invalid(error)})"
-        return InvalidDocument(message, self._key, None)
-
-    def load(self, value: JSON) -> Any:
-        if self._adapter is None:
-            return self._load_dataclass(value, "")
-        model: Any = self.model
-        readable = self._names.readable(value)
-        for place, used, ignored in readable.hidden:
-            _warn_of_field(
-                model, place,
-                f"has different values under {used!r} and {ignored!r} in {self._key}, and the copy ignores "
-                f"{ignored!r}; assign the correct value in an edit, and give the field one alias for both")
-        # A strict model accepts a string for a datetime only from JSON.
-        return self._adapter.validate_json(_encode_json(readable.value))
-
-    def dump(self, instance: Any, *, checks_types: bool) -> JSON:
-        """`load` checks the rest, but pydantic's would convert a field of the wrong type instead of refusing it."""
-        if not isinstance(instance, self.model):
-            raise TypeError(f"draft.value is a {type(instance).__name__}")
-        if self._adapter is None:
-            return _dump_dataclass(instance)
-        version = sys.modules["pydantic"].VERSION
-        if checks_types and re.match(r"2\.[0-6](?!\d)", version):
-            raise TypeError(f"editing a typed copy needs pydantic 2.7 or later, not {version}; upgrade pydantic")
-        return self._adapter.dump_python(
-            instance, mode="json", by_alias=True, round_trip=True, warnings="error" if checks_types else False)
-
-
-@functools.lru_cache(maxsize=1000)
-def _dataclass_loader(model: Any) -> Callable[[JSON, str], Any]:
-    return _DataclassLoaders().loader(model)
-
-
-def _dump_dataclass(value: Any) -> JSON:
-    if isinstance(value, enum.Enum):
-        return _dump_dataclass(value.value)
-    if value is None or isinstance(value, (str, int, float)):
-        return value
-    if isinstance(value, datetime.datetime):
-        return value.isoformat()
-    if isinstance(value, (list, tuple, set, frozenset)):
-        return list(map(_dump_dataclass, value))
-    if isinstance(value, Mapping):
-        names = [name if isinstance(name, str) else json.dumps(name) for name in map(_dump_dataclass, value)]
-        return dict(zip(names, map(_dump_dataclass, value.values()), strict=True))
-    if dataclasses.is_dataclass(type(value)):
-        return {each.name: _dump_dataclass(getattr(value, each.name)) for each in dataclasses.fields(value)}
-    return _to_json(value)
-
-
-def _describe_invalid(error: Exception) -> str:
-    if not isinstance(error, getattr(sys.modules.get("pydantic_core"), "ValidationError", ())):
-        return " ".join(str(error).split())
-    invalid: Any = error
-    problems = [
-        ("".join(f"/{_escape_segment(str(name))}" for name in each["loc"]) or "the value") + f": {each['msg']}"
-        for each in invalid.errors()]
-    rest = len(problems) - _SHOWN_PROBLEMS
-    return "; ".join(problems[:_SHOWN_PROBLEMS]) + (f"; and {rest} more" if rest > 0 else "")
-
-
 # _model_edits.py: The draft of a typed copy. It repeats in the stored value what the program has changed in an
 # instance.
 
@@ -12841,15 +13580,9 @@ def _similar_items(news: dict[int, _Part], olds: dict[int, _Part]) -> dict[int, 
         if 2 * len(new_traits[first] & old_traits[second]) >= len(old_traits[second])}
 
 
-# _sync/copy_lifecycle.py: Opens and closes a synchronized copy, and waits for its hub and its store.
+# _sync/copy_lifecycle.py: Waits for the edits of a synchronized copy to reach its store and its hub.
 
-# The seconds for which the opening of a stored copy waits for the hub's current value.
-_STORED_OPEN_TIMEOUT = 2.0
-# The seconds after which a disk counts as hung.
-_DISK_TIMEOUT = 60.0
-
-
-class _CopyLifecycle:
+class _CopyLifecycle(_ViewLifecycle[_LiveCopy]):
     def __init__(
         self, client: _StreamingClient, swarm: str, live: _LiveCopy, folder: str | os.PathLike[str] | None, *,
         is_brief: bool = False,
@@ -12857,161 +13590,34 @@ class _CopyLifecycle:
         """A copy that `is_brief` only sends the edits of an existing store, until another copy wants that store."""
         if client._consistency.level == "stale":
             raise ValueError('a stale read could hide a copy\'s own edits; use a client with consistency="session"')
+        super().__init__(client, swarm, live)
         self.key = live.key
-        self._client = client
-        self._swarm = swarm
-        self._process = os.getpid()
-        self._live = live
         self._edits = live.state.edits
-        self._is_closing = False
-        self._has_stopped = False
-        self._registry = _CopyRegistry.of(client)
-        self._lock = self._registry.lock
         if folder is not None:
             agent = None if live.is_read_only else live.agent
             owner = {"swarm": swarm, "agent": agent, "key": live.key, "kind": self._edits.kind}
             file = _StoreFile(folder, owner, is_brief=is_brief)
             live.store = _CopyStore(file, _StoreRecorder(live.state, live.own_id), self._lock)
-        self._store = live.store
-
-    def _reading(self) -> contextlib.AbstractContextManager[object]:
-        """A forked process has no background loops, and its copy of the lock may be held forever."""
-        return self._lock if os.getpid() == self._process else contextlib.nullcontext()
-
-    # Opening and closing
 
     @property
-    def _patience(self) -> float:
-        # A client that does not retry still needs time for one attempt.
-        return self._client.patience or self._client.timeout
+    def _has_stored_edits(self) -> bool:
+        return self._store is not None and bool(self._edits.pending or self._store.recorder.refused)
 
-    def _open(self, initial: JSON) -> None:
-        """`initial` is the frozen value with which a new store starts, or _ABSENT."""
-        if self._store is not None:
-            self._load(self._store, initial)
-        with self._lock:
-            self._link, self._dispatcher = self._registry.add(self, self._swarm)
-        try:
-            self._wait_for_first_attempt()
-        except BaseException as error:
-            self._stop()
-            try:
-                if isinstance(error, Exception):
-                    self._wait_for_release(_EXIT_TIMEOUT)
-            finally:
-                self._abandon()
-            raise
-        if self._store is not None:
-            self._store.file.lock.note_open()
-
-    def _wait_for_first_attempt(self) -> None:
-        live = self._live
-
-        def has_outcome() -> bool:
-            return live.has_ended or not live.is_new
-
-        def has_tried() -> bool:
-            return has_outcome() or live.connection_error is not None or self._is_store_wanted
-
-        if self._store is not None:
-            self._wait_until(has_tried, _STORED_OPEN_TIMEOUT)
-            # A program must be able to read the edits that the hub will never take.
-            if self._edits.pending or self._store.recorder.refused:
-                return
-        else:
-            self._wait_until(has_outcome, self._client.patience)
-            # An attempt that times out is followed by a probe, which finds the cause.
-            attempt = self._client.timeout + 2 * _PROBE_TIMEOUT
-            self._wait_until(has_tried, attempt)
-            if not has_outcome():
-                raise live.connection_error or self._stall_error(self._client.patience + attempt)
-        self._check_open()
-
-    def _stop_editing(self) -> bool:
-        """Returns whether edits are pending."""
-        with self._lock:
-            self._is_closing = True
-            return bool(self._edits.pending)
-
-    def _stop(self) -> None:
-        with self._lock:
-            if self._has_stopped:
-                return
-            self._is_closing = True
-            self._has_stopped = True
-            self._link.remove(self._live)
-        self._offer_store()
+    def _note_stop(self) -> None:
         if self._store is None and (count := len(self._edits.pending)):
             _log.error("the copy of %s has closed with %d edits that may not have reached the hub", self.key, count)
 
-    def _wait_for_release(self, timeout: float) -> bool:
-        return self._wait_until(lambda: self._live.is_released, timeout)
-
-    def _abandon(self) -> None:
-        """Stops the copy without waiting for the hub."""
-        self._stop()
-        self._link.stop_if_unused()
-        self._registry.forget(self)
-        if self._store is not None:
-            self._store.close(5 * _EXIT_TIMEOUT)
-
-    def _check_process(self) -> None:
-        if os.getpid() != self._process:
-            raise RuntimeError(f"the copy of {self.key} belongs to the parent process; open another one")
-
-    def _check_error(self) -> None:
-        self._check_process()
-        if self._live.error is not None:
-            raise self._live.error.with_traceback(None)
-
-    def _check_open(self) -> None:
-        self._check_error()
-        if self._is_closing:
-            raise RuntimeError(f"the copy of {self.key} is closed; open another one")
-
     # The store
 
-    def _load(self, store: _CopyStore, initial: JSON) -> None:
-        def report() -> None:
-            if self._live.is_connected:
-                self._link.schedule(self._live)
-            self._live.notify()
-
-        store.start(initial, report)
-        try:
-            self._wait_for_store(store, lambda: store.is_loaded, lambda: False)
-        except BaseException:
-            store.close(_EXIT_TIMEOUT)
-            raise
-
-    def _offer_store(self) -> None:
-        """Lets other openings in this process wait for the store."""
-        if self._store is not None:
-            self._store.file.lock.note_closing()
-
-    @property
-    def _is_store_wanted(self) -> bool:
-        return self._store is not None and self._store.file.lock.is_wanted
+    def _note_store_step(self) -> None:
+        if self._live.is_connected:
+            self._link.schedule(self._live)
+        super()._note_store_step()
 
     def _save(self) -> None:
         if (store := self._store) is not None:
             changes = store.save_now()
             self._wait_for_store(store, lambda: store.saved >= changes, lambda: store.attempted >= changes)
-
-    def _close_store(self) -> None:
-        if (store := self._store) is not None:
-            changes = store.save_now()
-            store.close(0)
-            self._wait_for_store(store, lambda: store.is_closed and store.saved >= changes, lambda: False)
-
-    def _wait_for_store(
-        self, store: _CopyStore, is_done: Callable[[], bool], has_tried: Callable[[], bool]
-    ) -> None:
-        self._wait_until(lambda: is_done() or has_tried() or store.is_closed, _DISK_TIMEOUT)
-        with self._lock:
-            if not is_done():
-                error = store.error or store.file.error("store_failed", "does not respond; check the folder's disk")
-                raise error.with_traceback(None)
 
     @property
     def _save_error(self) -> StoreError | None:
@@ -13089,28 +13695,6 @@ class _CopyLifecycle:
                 raise TimeoutError(f"the edit of {self.key} is still pending after {timeout:g} s; the copy keeps it")
             decided = self._edits.decided
 
-    def _wait_until(self, condition: Callable[[], bool], timeout: float, waits: _Waits | None = None) -> bool:
-        """Returns False if the time is up or `waits` has ended."""
-        deadline = time.monotonic() + timeout
-        inbox = _Inbox()
-
-        def watch() -> None:
-            if condition():
-                inbox.wake()
-
-        with self._lock:
-            self._live.watchers.add(watch)
-        try:
-            with waits.on_end(inbox.wake) if waits else contextlib.nullcontext():
-                while not condition():
-                    remaining = deadline - time.monotonic()
-                    if remaining <= 0 or (waits and waits.is_ended):
-                        return False
-                    inbox.wait(min(remaining, 60.0))
-            return True
-        finally:
-            self._live.watchers.discard(watch)
-
     def _stall_error(self, seconds: float) -> Exception:
         if error := self._save_error or self._live.token_error:
             return error.with_traceback(None)
@@ -13156,11 +13740,6 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
     def __enter__(self) -> SynchronizedCopy[_Value]:
         return self
 
-    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
-        # Rejected and undelivered edits are also logged, so they need not replace the block's error.
-        with contextlib.nullcontext() if error is None else contextlib.suppress(Exception):
-            self.close()
-
     if not TYPE_CHECKING:
         # Type checkers would take this method, or a setter, as permission to assign.
         def __setattr__(self, name, value):
@@ -13180,9 +13759,7 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
         A typed copy returns a new instance each time, and changing that instance has no effect. It raises
         `InvalidDocument` while the value does not fit the type.
         """
-        self._check_process()
-        if not (self._edits.pending or self._store or self._client._tokens.function):
-            self._check_error()
+        self._check_readable()
         value: _Value = self._model.read(self._shown) if self._model else self._shown
         return value
 
@@ -13190,12 +13767,6 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
     def _shown(self) -> JSON:
         with self._reading():
             return self._edits.value
-
-    @property
-    def status(self) -> CopyStatus:
-        """Whether the copy is connected, how many edits wait, and why it has stopped or cannot save."""
-        with self._reading():
-            return self._live.status()
 
     @property
     def unsent_edits(self) -> UnsentEdits | None:
@@ -13387,8 +13958,7 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
         raises `StoreError` if it cannot save them. If this process opens the store again meanwhile, the new copy takes
         over the undelivered edits.
         """
-        if os.getpid() == self._process and not self._has_stopped:
-            _close_copies([self])
+        super().close()
 
     # The store
 
@@ -13428,44 +13998,14 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
         function.
         """
         self._check_error()
-        return self._dispatcher.subscribe(self._live, _ChangeQueue(), _Executor.adapt(callback))
-
-    def on_status(self, callback: Callable[[CopyStatus], object]) -> Callable[[], None]:
-        """Calls `callback` when `status` has changed, and returns a function that unsubscribes it.
-
-        It runs like the callbacks of `on_change`, but gets only the latest status if it falls behind.
-        """
-        self._check_process()
-        with self._lock:
-            queue = _StatusQueue(self._live.status)
-            return self._dispatcher.subscribe(self._live, queue, _Executor.adapt(callback))
+        return self._subscribe(_ChangeQueue(), callback)
 
     def changes(self) -> Generator[CopyChange, None, None]:
         """Yields each change after this call, until the copy closes. Raises the error that stops the copy.
 
         A reader that falls 1,000 changes behind gets one change that replaces the whole value.
         """
-        self._check_error()
-        queue = _ChangeQueue()
-        with self._lock:
-            self._live.queues.add(queue)
-        return self._read_changes(queue)
-
-    def _read_changes(self, queue: _ChangeQueue) -> Generator[CopyChange, None, None]:
-        waits = self._client._runtime.waits
-        while True:
-            self._check_process()
-            with self._lock:
-                change = queue.take()
-                has_ended = self._live.has_ended
-            if change is not None:
-                yield change
-            elif has_ended:
-                self._check_error()
-                return
-            else:
-                waits.check()
-                self._wait_until(lambda: bool(queue) or self._live.has_ended, 60.0, waits)
+        return self._follow(_ChangeQueue())
 
 
 # _sync/documents.py: Writes maps and registers as documents, and settles their conflicts.
@@ -13674,13 +14214,14 @@ class _StoreScope:
         """Includes the stores that name no owner, because they may be in scope."""
         found = []
         for folder in sorted(self._folders()):
+            kind = _CollectionFile if _CollectionFile.is_in(folder) else _StoreFile
             owner = None
             # The error comes again when the store is read, where it does not affect the other stores.
             with contextlib.suppress(StoreError):
-                owner = _StoreFile(folder, None).read_owner()
+                owner = kind(folder, None).read_owner()
             # Without a readable owner, only the lock's file shows that the folder is a store.
             if self._has_owner(owner) or (owner is None and _has_lock_file(folder)):
-                found.append(_StoreFile(folder, owner, is_brief=True))
+                found.append(kind(folder, owner, is_brief=True))
         return found
 
     def _has_owner(self, owner: dict[str, JSON] | None) -> bool:
@@ -13695,7 +14236,7 @@ class _StoreScope:
                 raise StoreError("store_failed", detail) from error
 
         for folder, _, names in os.walk(self.root, onerror=check):
-            if _STORE_LOG in names or _STORE_LOCK in names:
+            if _STORE_LOG in names or _COLLECTION_LOG in names or _STORE_LOCK in names:
                 yield Path(folder)
 
 
@@ -13709,7 +14250,7 @@ def _has_lock_file(folder: Path) -> bool:
 def _locking(file: _StoreFile) -> Iterator[bool]:
     """Yields False if the store has been removed, or replaced by that of another owner."""
     with contextlib.closing(file):
-        yield file.take_lock() and (not file.has_log or file.read_owner() == file.owner)
+        yield file.take_lock() and file.is_unclaimed_by_others()
 
 
 def _replay_of(file: _StoreFile) -> _StoreReplay:
@@ -13756,7 +14297,7 @@ def _remove_stores(scope: _StoreScope, *, discard_unsent: bool) -> None:
 
 def _has_unsent_edits(file: _StoreFile) -> bool:
     """Raises StoreError if that is unknown."""
-    if file.owner is not None and file.owner["agent"] is None:
+    if isinstance(file, _CollectionFile) or (file.owner is not None and file.owner["agent"] is None):
         return False
     try:
         if damaged := file.damaged_logs():
@@ -13782,7 +14323,8 @@ def _send_stored(
 ) -> list[StoreReport]:
     scope = _StoreScope(_store_folder(folder), swarm, frozenset([agent]))
     sender = _StoreSender(client)
-    reports = [sender.send(file) for file in client._runtime.run_blocking(scope.find)]
+    files = client._runtime.run_blocking(scope.find)
+    reports = [sender.send(file) for file in files if not isinstance(file, _CollectionFile)]
     return [report for report in reports if report is not None]
 
 
@@ -15176,8 +15718,46 @@ class StateReader(_ConflictReader):
         copy._open(first_value)
         return copy
 
+    @overload
+    def collection(
+        self, prefix: str, type: None = ..., *, fields: Collection[str] | None = ..., where: _Conditions | None = ...,
+        store: str | os.PathLike[str] | None = ...,
+    ) -> LiveCollection[JSON]: ...
+
+    @overload
+    def collection(
+        self, prefix: str, type: type[_Value], *, fields: Collection[str] | None = ..., where: _Conditions | None = ...,
+        store: str | os.PathLike[str] | None = ...,
+    ) -> LiveCollection[_Value]: ...
+
+    def collection(
+        self, prefix: str, type: _ModelClass | None = None, *, fields: Collection[str] | None = None,
+        where: _Conditions | None = None, store: str | os.PathLike[str] | None = None,
+    ) -> LiveCollection[JSON]:
+        """Opens the live rows of the keys that start with `prefix`. When this returns, they are current.
+
+        A row is the key's value, or only its top-level `fields`, of which there can be 32. A change of another field
+        sends nothing. `where` lists the allowed values of top-level fields, as in {"status": ["open", None]}. A missing
+        field matches None. With a pydantic model or a dataclass as the type, the rows are instances of it.
+
+        With `store`, the collection keeps its rows in that folder, which belongs to it alone. It then opens without a
+        hub, and this call waits at most 2 s for the current rows. Damage or a changed query empties the store.
+
+        It needs only the right to read. Close it when you are done, or use it as a context manager.
+
+        Raises:
+            HubError: With the code `invalid`, the query is bad, the rows exceed 8 MiB, or this client has 100
+                collections open in the swarm.
+            StoreError: The store is locked, or is a copy's.
+        """
+        collection: LiveCollection[JSON] = LiveCollection(
+            self._swarm.hub, self._swarm.name, "state", prefix=prefix, type=type, fields=fields, where=where,
+            store=store)
+        collection._open(_ABSENT)
+        return collection
+
     def clear_stores(self, folder: str | os.PathLike[str], discard_unsent: bool = False) -> None:
-        """Closes this client's copies that have their stores in `folder`, and removes the stores, as for a logout.
+        """Closes this client's copies and collections with stores in `folder`, and removes the stores, as for a logout.
 
         It covers the stores of this agent and the read-only stores, both of this swarm, at any depth. It leaves all
         other stores and files, and does not follow symbolic links. Refused edits are removed with their stores. Call
@@ -15384,6 +15964,34 @@ class State(StateReader, _DocumentWriter):
         except HubError as error:
             if error.code != "condition_failed":
                 raise
+
+    def undo(self, key: str, *, agent: str, dry_run: bool = False, id: str | None = None) -> RewindReport:
+        """Undoes the last change of `key` by `agent` that is still in effect. It needs only the right to write the key.
+
+        A change is one write, or a copy's edits back to a pause of 10 s. In typed text, exactly that agent's characters
+        go. A part that cannot be undone without garbling later edits stays, and is listed in the report's `conflicts`.
+        Pass the report's `revision` to `redo`. It is None if nothing was written.
+
+        Raises:
+            HubError: With the code `invalid`, the change wrote several keys. With `trimmed`, its history is gone.
+        """
+        return self._undo({"agent_id": agent, "last": True}, key, dry_run, id)
+
+    def redo(
+        self, key: str, revision: str | int, *, dry_run: bool = False, id: str | None = None
+    ) -> RewindReport:
+        """Reverses your own undo of `key`, given the `revision` in its report."""
+        if revision is None:
+            raise ValueError(f"there is nothing to redo, because the undo of {key} has written nothing")
+        return self._undo({"revision": revision}, key, dry_run, id)
+
+    def _undo(self, target: dict[str, JSON], key: str, dry_run: bool, id: str | None) -> RewindReport:
+        # Without a key, the hub would take the request for a rewind of the whole entry.
+        if not isinstance(key, str):
+            raise TypeError(f"a key must be a string, not {key!r}")
+        body = target | {"state_key": key, "author": self.agent, "dry_run": dry_run}
+        with _needing_undo():
+            return self._swarm._call("POST", "/rewind", body, key=_idempotency_key(id), has="changes")
 
     def rewind(
         self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,
@@ -17021,6 +17629,19 @@ class Swarm:
     def questions(self, *, open: bool | None = None) -> Generator[Question, None, None]:
         """Yields the agents' questions to people, oldest first. `open` selects only the open or the closed ones."""
         return self._pages("/questions", "questions", {"open": _query_flag(open)})
+
+    def question_collection(
+        self, *, where: _Conditions | None = None, store: str | os.PathLike[str] | None = None
+    ) -> LiveCollection[Question]:
+        """Opens the live rows of the open questions, by their IDs. A question leaves when it has ended.
+
+        `where` and `store` work as in `State.collection`. For example, {"person": ["kim", None]} selects the
+        questions to kim and those that name no person.
+        """
+        collection: LiveCollection[Question] = LiveCollection(
+            self.hub, self.name, "questions", where=where, store=store)
+        collection._open(_ABSENT)
+        return collection
 
     def question(self, id: str, *, wait_ms: int = 0) -> Question:
         """Returns a question, after waiting up to `wait_ms` for its answer.

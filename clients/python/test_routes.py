@@ -39,6 +39,7 @@ METHODS = {
     "get conflicts/*": State.conflict,
     "post conflicts/*/settle": State.settle,
     "post copies/close": SynchronizedCopy.close,
+    "post copies/collect": State.collection,
     "post copies/confirm": State.copy,
     "get copies/events": State.copy,
     "post copies/open": State.copy,

@@ -25,6 +25,7 @@ The client ignores HTTP_PROXY and HTTPS_PROXY, because a hub is usually on the l
 
 from ._async.copies import AsyncSynchronizedCopy
 from ._async.hub import AsyncHub
+from ._async.live_collections import AsyncLiveCollection
 from ._async.member import AsyncMember
 from ._async.memory import AsyncMemory, AsyncMemoryReader
 from ._async.state import AsyncState, AsyncStateReader
@@ -32,6 +33,7 @@ from ._async.swarm import AsyncSwarm
 from ._async.transaction import AsyncTransaction
 from ._async.work import AsyncWork
 from ._changes import PendingChange, PreparedChange
+from ._collection_changes import CollectionChange
 from ._copy_changes import CopyChange
 from ._copy_status import CopyStatus, RefusedEdit, StoreReport, UnsentEdits
 from ._documents import DocumentWrite, Edit, Merged
@@ -61,6 +63,7 @@ from ._policies import PolicyReport, policy_for
 from ._release import __version__ as __version__
 from ._sync.copies import SynchronizedCopy
 from ._sync.hub import Hub
+from ._sync.live_collections import LiveCollection
 from ._sync.member import Member
 from ._sync.memory import Memory, MemoryReader
 from ._sync.state import State, StateReader
@@ -70,21 +73,21 @@ from ._sync.work import Work
 from ._versions import Discarded, Resolution, StateVersion
 
 __all__ = [
-    "Answer", "AsyncHub", "AsyncMember", "AsyncMemory", "AsyncMemoryReader", "AsyncState", "AsyncStateReader",
-    "AsyncSwarm", "AsyncSynchronizedCopy", "AsyncTransaction", "AsyncWork", "Batch", "Change", "CopyChange",
-    "CopyStatus", "Discarded", "DocumentWrite", "Draft", "Edit", "EditOutcome", "EditRejected", "Hub", "HubError",
-    "InvalidDocument", "Lease", "LeaseLost", "Member", "Memory", "MemoryReader", "MergeConflict", "MergeRule", "Merged",
-    "NotTheHub", "OutOfBounds", "PendingChange", "PolicyReport", "PreparedChange", "Reading", "RefusedEdit",
-    "Resolution", "SchemaViolation", "State", "StateReader", "StateVersion", "StoreError", "StoreReport", "Swarm",
-    "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted", "Transaction", "Unreachable", "UnsentEdits",
-    "WaitEnded", "Work", "Written", "ballot", "policy_for",
+    "Answer", "AsyncHub", "AsyncLiveCollection", "AsyncMember", "AsyncMemory", "AsyncMemoryReader", "AsyncState",
+    "AsyncStateReader", "AsyncSwarm", "AsyncSynchronizedCopy", "AsyncTransaction", "AsyncWork", "Batch", "Change",
+    "CollectionChange", "CopyChange", "CopyStatus", "Discarded", "DocumentWrite", "Draft", "Edit", "EditOutcome",
+    "EditRejected", "Hub", "HubError", "InvalidDocument", "Lease", "LeaseLost", "LiveCollection", "Member", "Memory",
+    "MemoryReader", "MergeConflict", "MergeRule", "Merged", "NotTheHub", "OutOfBounds", "PendingChange", "PolicyReport",
+    "PreparedChange", "Reading", "RefusedEdit", "Resolution", "SchemaViolation", "State", "StateReader", "StateVersion",
+    "StoreError", "StoreReport", "Swarm", "SynchronizedCopy", "TaskExpired", "TaskFailure", "TaskNotCompleted",
+    "Transaction", "Unreachable", "UnsentEdits", "WaitEnded", "Work", "Written", "ballot", "policy_for",
 ]
 
 # Tracebacks and pickles use the public names, as they do with the single file.
 for _class in (
-    Answer, Batch, Change, CopyChange, CopyStatus, Discarded, EditRejected, HubError, InvalidDocument, Lease, LeaseLost,
-    MergeConflict, MergeRule, Merged, NotTheHub, OutOfBounds, PendingChange, PolicyReport, PreparedChange, Reading,
-    RefusedEdit, Resolution, SchemaViolation, StateVersion, StoreError, StoreReport, TaskExpired, TaskFailure,
-    TaskNotCompleted, Unreachable, UnsentEdits, WaitEnded, Written,
+    Answer, Batch, Change, CollectionChange, CopyChange, CopyStatus, Discarded, EditRejected, HubError, InvalidDocument,
+    Lease, LeaseLost, MergeConflict, MergeRule, Merged, NotTheHub, OutOfBounds, PendingChange, PolicyReport,
+    PreparedChange, Reading, RefusedEdit, Resolution, SchemaViolation, StateVersion, StoreError, StoreReport,
+    TaskExpired, TaskFailure, TaskNotCompleted, Unreachable, UnsentEdits, WaitEnded, Written,
 ):
     _class.__module__ = __name__

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass
 
 from ._copy_state import _EditRequest
+from ._encoding import _without_none
+from ._live_collection import _LiveCollection
 from ._live_copy import _LiveCopy
+from ._live_view import _AnyView
 from ._models import JSON
 
 
@@ -17,9 +21,24 @@ class _CopyRequest:
     body: dict[str, JSON]
     # A field that the hub's response has.
     has: str
-    copies: list[_LiveCopy] = field(default_factory=list)
+    copies: Sequence[_AnyView] = ()
     edits: _EditRequest | None = None
     idempotency_key: str | None = None
+
+    @property
+    def copy(self) -> _LiveCopy:
+        """The copy whose edits or initial value the request has."""
+        copy, = self.copies
+        assert isinstance(copy, _LiveCopy)
+        return copy
+
+    @property
+    def collects(self) -> bool:
+        return self.path == "/copies/collect"
+
+    @property
+    def opened_ids(self) -> list[str]:
+        return [entry["copy_id"] for entry in ([self.body] if self.collects else self.body["copies"])]
 
     @property
     def creates(self) -> bool:
@@ -31,11 +50,16 @@ class _CopyRequest:
 
     @property
     def opens(self) -> bool:
-        return self.path in ("/copies/open", "/copies/watch")
+        return self.collects or self.path in ("/copies/open", "/copies/watch")
 
     @property
     def closes(self) -> bool:
         return self.path in ("/copies/close", "/copies/unwatch")
+
+
+def _collect_request(collection: _LiveCollection, stream: str | None) -> _CopyRequest:
+    body = collection.query | _without_none(stream=stream, copy_id=collection.id, cursor=collection.cursor)
+    return _CopyRequest("/copies/collect", body, "collecting", [collection])
 
 
 def _create_request(copy: _LiveCopy) -> _CopyRequest:

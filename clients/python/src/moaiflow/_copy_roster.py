@@ -1,37 +1,42 @@
-"""The copies that share one stream, and the requests that are due for them. It has no I/O and no clock."""
+"""The copies and collections that share one stream, and the requests that are due. It has no I/O and no clock."""
 
 from __future__ import annotations
 
 import itertools
 import math
 from collections.abc import Iterable
+from typing import TypeVar
 
-from ._copy_requests import _CopyRequest, _create_request
+from ._copy_requests import _collect_request, _CopyRequest, _create_request
 from ._copy_state import _EditRequest, _MustReconnect
 from ._errors import HubError, StoreError, Unreachable, _is_transient, _log
+from ._live_collection import _LiveCollection
 from ._live_copy import _LiveCopy
+from ._live_view import _AnyView
 from ._models import JSON
 from ._token_source import _token_problem
 
 _MAX_COPIES_PER_REQUEST = 1000
+_View = TypeVar("_View", bound=_AnyView)
 
 
 class _CopyRoster:
     """Its requests are sent one at a time, so an opening cannot overtake the copy's closing. The caller locks."""
 
     def __init__(self) -> None:
-        self.copies: dict[str, _LiveCopy] = {}
+        # To the hub, a collection is a read-only copy.
+        self.copies: dict[str, _AnyView] = {}
         # The ID of the stream, once it is ready.
         self.stream: str | None = None
         # Why the latest attempt to get a stream has failed.
         self._outage: Exception | None = None
         self._token_error: Exception | None = None
         # Dicts without values are ordered sets.
-        self._to_open: dict[_LiveCopy, None] = {}
-        self._to_close: dict[_LiveCopy, None] = {}
+        self._to_open: dict[_AnyView, None] = {}
+        self._to_close: dict[_AnyView, None] = {}
         self._turns: dict[_LiveCopy, None] = {}
         # The IDs that stored copies have left on this stream. Closing one would refuse the edits of a backup.
-        self._to_suspend: dict[str, _LiveCopy] = {}
+        self._to_suspend: dict[str, _AnyView] = {}
         # The IDs that the hub has not suspended. With hubs up to 0.6.0, only a new stream gets rid of them.
         self._stray_ids: set[str] = set()
         # The IDs that stored copies have left on this stream with pending edits, and so come back with their stores.
@@ -41,9 +46,9 @@ class _CopyRoster:
         # The IDs of the copies that confirm each sync request.
         self._to_confirm: dict[str, dict[str, None]] = {}
         # The copies of a rejected open request. Opening each alone shows which of them is at fault.
-        self._suspects: set[_LiveCopy] = set()
+        self._suspects: set[_AnyView] = set()
         # The time by which the stream must open each copy, earliest first.
-        self._deadlines: dict[_LiveCopy, float] = {}
+        self._deadlines: dict[_AnyView, float] = {}
 
     @property
     def is_empty(self) -> bool:
@@ -59,14 +64,14 @@ class _CopyRoster:
 
     @property
     def is_all_open(self) -> bool:
-        return all(copy.state.is_open for copy in reversed(self.copies.values()))
+        return all(copy.is_open for copy in reversed(self.copies.values()))
 
-    def needs_new_stream(self, copy: _LiveCopy) -> bool:
+    def needs_new_stream(self, copy: _AnyView) -> bool:
         """Whether the stream may still bring updates for an earlier opening, which the copy would take for its own."""
         return copy.id in self._unfinished_ids
 
-    def add(self, copy: _LiveCopy) -> None:
-        if copy.id in self.copies:
+    def add(self, copy: _AnyView) -> None:
+        if isinstance(copy, _LiveCopy) and copy.id in self.copies:
             detail = f"another copy of {copy.key} is sending the same stored edits; open this store after it is done"
             copy.end(StoreError("store_locked", detail))
             self.release([copy])
@@ -79,13 +84,14 @@ class _CopyRoster:
             # Otherwise each copy that an offline program opens would wait out the backoff.
             copy.connection_error = self._outage
 
-    def remove(self, copy: _LiveCopy, error: Exception | None = None) -> None:
+    def remove(self, copy: _AnyView, error: Exception | None = None) -> None:
         if self.copies.get(copy.id) is not copy:
             return
         del self.copies[copy.id]
         self._to_open.pop(copy, None)
-        self._turns.pop(copy, None)
-        self._paused.pop(copy, None)
+        if isinstance(copy, _LiveCopy):
+            self._turns.pop(copy, None)
+            self._paused.pop(copy, None)
         self._deadlines.pop(copy, None)
         self._suspects.discard(copy)
         copy.end(error)
@@ -95,10 +101,10 @@ class _CopyRoster:
             self._to_close[copy] = None
         else:
             self._to_suspend[copy.id] = copy
-            if copy.state.edits.pending:
+            if copy.has_pending_edits:
                 self._unfinished_ids.add(copy.id)
 
-    def release(self, copies: Iterable[_LiveCopy] | None = None) -> None:
+    def release(self, copies: Iterable[_AnyView] | None = None) -> None:
         """Stops telling the hub that these copies, or all removed copies, have closed."""
         if copies is None:
             self._end_suspensions(list(self._to_suspend))
@@ -148,31 +154,39 @@ class _CopyRoster:
         self.release([copy for copy in self._to_close if copy.is_read_only])
         self._end_suspensions(list(self._to_suspend))
         for copy in self.copies.values():
-            (copy.state if is_restart else copy).disconnect()
+            (copy.leave_stream if is_restart else copy.disconnect)()
 
     def receive_event(self, name: str, event: dict[str, JSON], now: float) -> None:
         """Raises _MustReconnect if a patch does not fit."""
         for copy_id in event["copies"]:
             if (copy := self.copies.get(copy_id)) is None:
                 continue
-            if name == "sync":
-                copy.state.receive_sync(event["request_id"])
-            else:
-                try:
-                    copy.receive_update(event, now)
-                except HubError as error:
-                    self.remove(copy, error)
-                if event.get("opened"):
-                    self._deadlines.pop(copy, None)
-            self._continue(copy)
+            if name == "refused":
+                self.remove(copy, HubError(422, {"code": "invalid", "detail": event["detail"]}))
+            elif isinstance(copy, _LiveCopy):
+                self._receive_copy_event(copy, name, event, now)
+            elif isinstance(copy, _LiveCollection) and name == "rows":
+                copy.receive_rows(event)
+            if event.get("opened"):
+                self._deadlines.pop(copy, None)
+
+    def _receive_copy_event(self, copy: _LiveCopy, name: str, event: dict[str, JSON], now: float) -> None:
+        if name == "sync":
+            copy.state.receive_sync(event["request_id"])
+        else:
+            try:
+                copy.receive_update(event, now)
+            except HubError as error:
+                self.remove(copy, error)
+        self._continue(copy)
 
     def check_openings(self, now: float) -> None:
         # Reconnecting earlier would end the flush of a stored copy that is closing.
-        if self._stray_ids and not any(copy.state.edits.pending for copy in self.copies.values()):
+        if self._stray_ids and not any(copy.has_pending_edits for copy in self.copies.values()):
             raise _MustReconnect("the hub has not suspended a stored copy, and full syncs would wait for it")
         for copy, deadline in itertools.islice(self._deadlines.items(), 1):
             if now > deadline:
-                raise _MustReconnect(f"the stream did not open the copy of {copy.key} in time")
+                raise _MustReconnect(f"the stream did not open {copy.name} in time")
 
     # Requests
 
@@ -202,7 +216,10 @@ class _CopyRoster:
 
     def _open_request(self) -> _CopyRequest:
         first = next(iter(self._to_open))
-        copies = [first] if first in self._suspects else _of_first_agent(self._to_open)
+        if isinstance(first, _LiveCollection):
+            return _collect_request(first, self.stream)
+        due = [first] if first in self._suspects else self._to_open
+        copies = _of_first_agent(copy for copy in due if isinstance(copy, _LiveCopy))
         if uncreated := next((copy for copy in copies if copy.must_create_key), None):
             return _create_request(uncreated)
         entries = [{"copy_id": copy.id, "state_key": copy.key} | copy.state.open_entry() for copy in copies]
@@ -237,7 +254,7 @@ class _CopyRoster:
         """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
         self.note_attempt(None)
         if request.edits is not None:
-            copy = request.copies[0]
+            copy = request.copy
             copy.state.receive_response(request.edits, response)
             copy.shortage = None
             copy.notify()
@@ -245,7 +262,7 @@ class _CopyRoster:
             edits = request.body["edits"]
             return not edits or bool(response["accepted"] >= edits[0]["n"])
         if request.creates:
-            request.copies[0].note_creation(response["cursor"])
+            request.copy.note_creation(response["cursor"])
         elif request.suspends:
             self._end_suspensions(request.body["copies"])
         elif request.closes:
@@ -253,21 +270,21 @@ class _CopyRoster:
         elif request.opens and request.body["stream"] == self.stream:
             if any(copy.id in self._stray_ids for copy in request.copies):
                 raise _MustReconnect("the stream still has an earlier opening of a stored copy")
-            for copy, entry in zip(request.copies, request.body["copies"], strict=True):
+            for view, id in zip(request.copies, request.opened_ids, strict=True):
                 # The stream may have been faster, and have finished that ID.
-                if copy.id != entry["copy_id"]:
+                if view.id != id:
                     continue
-                self._to_open.pop(copy, None)
-                self._suspects.discard(copy)
-                if not (copy.state.is_open or copy.has_ended):
-                    self._deadlines[copy] = open_deadline
+                self._to_open.pop(view, None)
+                self._suspects.discard(view)
+                if not (view.is_open or view.has_ended):
+                    self._deadlines[view] = open_deadline
         return True
 
     def receive_error(self, request: _CopyRequest, error: HubError | Unreachable, now: float) -> bool:
         """Returns whether the next request can follow without a backoff. Raises _MustReconnect."""
         self.note_attempt(error)
         if request.edits is not None:
-            return self._receive_edits_error(request.copies[0], request.edits, error, now)
+            return self._receive_edits_error(request.copy, request.edits, error, now)
         # The initial value of a stored copy waits for room, like its edits.
         is_transient = _is_transient(error) or (isinstance(error, HubError) and error.code == "over_quota")
         if request.suspends and not (is_transient and self.copies):
@@ -279,7 +296,7 @@ class _CopyRoster:
         elif (request.opens or request.creates) and is_transient:
             self.report_outage(error)
         elif request.creates and isinstance(error, HubError):
-            self._receive_creation_error(request.copies[0], error)
+            self._receive_creation_error(request.copy, error)
         elif request.opens and len(request.copies) > 1:
             self._suspects.update(copy for copy in request.copies if not copy.has_ended)
         elif request.opens:
@@ -302,7 +319,7 @@ class _CopyRoster:
     def _receive_creation_error(self, copy: _LiveCopy, error: HubError) -> None:
         # An agent may be allowed to read a key that it must not write.
         if error.code != "condition_failed" and error.status != 403:
-            if error.status == 401 or not copy.state.edits.pending:
+            if error.status == 401 or not copy.has_pending_edits:
                 self.remove(copy, error)
                 return
             # Otherwise the store's edits would never get an outcome.
@@ -337,8 +354,9 @@ class _CopyRoster:
                 copy.notify()
 
 
-def _of_first_agent(copies: dict[_LiveCopy, None]) -> list[_LiveCopy]:
+def _of_first_agent(copies: Iterable[_View]) -> list[_View]:
     """The copies that can share a request with the first one."""
-    first = next(iter(copies))
-    alike = (copy for copy in copies if (copy.agent, copy.is_read_only) == (first.agent, first.is_read_only))
-    return list(itertools.islice(alike, _MAX_COPIES_PER_REQUEST))
+    rest = iter(copies)
+    first = next(rest)
+    alike = (copy for copy in rest if (copy.agent, copy.is_read_only) == (first.agent, first.is_read_only))
+    return [first, *itertools.islice(alike, _MAX_COPIES_PER_REQUEST - 1)]

@@ -1,4 +1,4 @@
-"""Saves a copy in the background."""
+"""Saves a copy or a collection in the background."""
 
 from __future__ import annotations
 
@@ -6,13 +6,27 @@ import contextlib
 import threading
 import time
 from collections.abc import Callable, Iterator
+from typing import Generic, Protocol, TypeVar
 
 from ._errors import StoreError, _log
 from ._models import JSON
 from ._patches import _PatchMisfit
 from ._retry import _Backoff
 from ._store_file import _StoreFile
-from ._store_records import _StoreRecorder
+from ._store_records import _StoreRecord
+
+
+class _Recorder(Protocol):
+    """Converts between the state in memory and the records of a store."""
+
+    def restore(self, records: list[dict[str, JSON]], initial: JSON, now: float, clock_offset: float) -> None: ...
+
+    def next_record(self, clock_offset: float, *, is_whole: bool) -> _StoreRecord: ...
+
+    def note_saved(self, record: _StoreRecord) -> None: ...
+
+
+_SomeRecorder = TypeVar("_SomeRecorder", bound=_Recorder)
 
 
 @contextlib.contextmanager
@@ -25,13 +39,13 @@ def _replaying(file: _StoreFile) -> Iterator[None]:
         raise file.error("store_damaged", problem) from error
 
 
-class _CopyStore:
+class _CopyStore(Generic[_SomeRecorder]):
     """Both clients save in a thread, so that neither a slow disk nor a busy event loop delays the other.
 
     Changes that arrive during one flush to disk share the next. `lock` guards the copy, and is never held during I/O.
     """
 
-    def __init__(self, file: _StoreFile, recorder: _StoreRecorder, lock: threading.RLock) -> None:
+    def __init__(self, file: _StoreFile, recorder: _SomeRecorder, lock: threading.RLock) -> None:
         self.file = file
         self.recorder = recorder
         self._lock = lock

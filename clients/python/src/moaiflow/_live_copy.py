@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 import collections
-import secrets
-import weakref
-from collections.abc import Callable
 
 from ._copy_changes import _MAX_LOST_EDITS, CopyChange, _ChangeQueue
 from ._copy_state import _CopyState, _EditRequest, _Effects
@@ -13,44 +10,36 @@ from ._copy_status import CopyStatus
 from ._copy_store import _CopyStore
 from ._errors import EditRejected, HubError, Unreachable, _log
 from ._frozen import _ABSENT
+from ._live_view import _LiveView
 from ._models import JSON
 from ._operations import _CopyKind
 from ._patches import _is_same
 from ._rejections import _RejectionRouter
+from ._store_records import _StoreRecorder
 
 
-class _LiveCopy:
-    """The part of a copy that the program's calls and the background loops share. The caller locks."""
+class _LiveCopy(_LiveView[_ChangeQueue]):
+    """The caller locks."""
+
+    store: _CopyStore[_StoreRecorder] | None
 
     def __init__(self, agent: str, key: str, kind: _CopyKind, *, is_read_only: bool = False) -> None:
-        self.own_id = secrets.token_hex(8)
-        self.agent = agent
+        super().__init__(f"the copy of {key}", agent, is_read_only=is_read_only)
         self.key = key
-        self.is_read_only = is_read_only
         self.state = _CopyState(key, kind)
-        self.store: _CopyStore | None = None
-        # Whether no stream has opened the copy in this process.
-        self.is_new = True
-        # Unlike `state.is_open`, it stays true while a stored copy changes its ID.
-        self.is_connected = False
         self._has_tried_creating = False
-        # The permanent error that has stopped the copy.
-        self.error: Exception | None = None
-        # Why the latest attempt to connect has failed, until the copy is first opened.
-        self.connection_error: Exception | None = None
-        # Why the token function has not supplied a valid token for the latest attempt.
-        self.token_error: Exception | None = None
         # Why the hub had no room for the last edits.
         self.shortage: HubError | None = None
-        self.has_ended = False
-        # Whether the client is done telling the hub that the copy has ended.
-        self.is_released = False
         self.lost: collections.deque[JSON] = collections.deque(maxlen=_MAX_LOST_EDITS)
-        # Each is called after anything that a caller may wait for.
-        self.watchers: set[Callable[[], None]] = set()
-        # An iterator that the program has dropped leaves this set.
-        self.queues: weakref.WeakSet[_ChangeQueue] = weakref.WeakSet()
         self.rejections = _RejectionRouter()
+
+    @property
+    def is_open(self) -> bool:
+        return self.state.is_open
+
+    @property
+    def has_pending_edits(self) -> bool:
+        return bool(self.state.edits.pending)
 
     @property
     def id(self) -> str:
@@ -83,10 +72,8 @@ class _LiveCopy:
             self.store.note_change()
         self.notify()
 
-    def disconnect(self) -> None:
-        self.is_connected = False
+    def leave_stream(self) -> None:
         self.state.disconnect()
-        self.notify()
 
     def receive_update(self, update: dict[str, JSON], now: float = 0.0) -> None:
         shown = self.state.edits.value
@@ -106,18 +93,6 @@ class _LiveCopy:
         if effects is not None:
             self._report(effects, shown, self.state.edits.confirmed, self.agent)
         return effects is not None
-
-    def end(self, error: Exception | None) -> None:
-        if error is not None and (self.store is not None or not self.is_new):
-            _log.warning("the copy of %s has stopped: %s", self.key, error)
-        self.error = error
-        self.token_error = None
-        self.has_ended = True
-        self.disconnect()
-
-    def notify(self) -> None:
-        for watcher in list(self.watchers):
-            watcher()
 
     def take_rejection(self) -> EditRejected | None:
         """Returns the rejections that no caller has learned of, as one error."""

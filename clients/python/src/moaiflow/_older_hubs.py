@@ -107,6 +107,28 @@ def _needing_transactions(*, is_new_route: bool = False) -> Iterator[None]:
 
 
 @contextlib.contextmanager
+def _needing_collections() -> Iterator[None]:
+    try:
+        yield
+    except HubError as error:
+        if not _is_unknown_route(error):
+            raise
+        detail = "the hub is too old for collections; upgrade the hub"
+        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
+
+
+@contextlib.contextmanager
+def _needing_undo() -> Iterator[None]:
+    try:
+        yield
+    except HubError as error:
+        if error.field not in ("/last", "/state_key") or "no such field" not in error.detail:
+            raise
+        detail = "the hub is too old for undo and redo; upgrade the hub"
+        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
+
+
+@contextlib.contextmanager
 def _needing_followers() -> Iterator[None]:
     try:
         yield

@@ -143,6 +143,10 @@ class _EventParser:
         self._data: list[str] = []
         self._partial_line: list[bytes] = []
 
+    @property
+    def is_within_line(self) -> bool:
+        return any(self._partial_line)
+
     def feed(self, chunk: bytes) -> Iterator[_Event]:
         """Yields the events that the chunk completes."""
         *lines, rest = chunk.split(b"\n")

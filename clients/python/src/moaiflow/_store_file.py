@@ -20,9 +20,10 @@ from ._store_lock import _LockOutcome, _StoreLock
 
 _STORE_VERSION = 1
 _STORE_LOG = "python-copy.log"
+_COLLECTION_LOG = "python-collection.log"
 _STORE_LOCK = "python-copy.lock"
 # The temporary files that remain if the process is killed during a rewrite.
-_STORE_DRAFTS = re.compile(r"(python-copy|damaged-[0-9a-f]{8})\.new")
+_STORE_DRAFTS = re.compile(r"(python-copy|python-collection|damaged-[0-9a-f]{8})\.new")
 _DAMAGED_LOGS = re.compile(r"damaged-[0-9a-f]{8}\.log")
 # How often an opening starts again because the store was removed meanwhile.
 _MAX_LOCK_ATTEMPTS = 10
@@ -38,6 +39,8 @@ class _StoreFile:
     `owner` is None if the log does not name one. A user that `is_brief` only sends or removes an existing store.
     """
 
+    _log_name = _STORE_LOG
+
     def __init__(
         self, folder: str | os.PathLike[str], owner: dict[str, JSON] | None, *, is_brief: bool = False
     ) -> None:
@@ -45,7 +48,7 @@ class _StoreFile:
         self.owner = owner
         self.is_brief = is_brief
         self.lock = _StoreLock(self.folder / _STORE_LOCK, is_brief=is_brief)
-        self._path = self.folder / _STORE_LOG
+        self._path = self.folder / self._log_name
         # Each checksum starts from the previous one, so a missing or repeated record is damage too.
         self._checksum = 0
         self._size = 0
@@ -62,11 +65,17 @@ class _StoreFile:
     def open(self) -> list[dict[str, JSON]]:
         """Locks the store, and returns its records. The caller must call `close`, also after StoreError."""
         with self._reporting("opened"):
-            if self.take_lock() and self._path.exists():
-                return self._read_and_repair()
+            if self.take_lock():
+                self._check_folder()
+                if self._path.exists():
+                    return self._read_and_repair()
         if self.is_brief:
             raise self.error("store_failed", "was removed before its edits were sent")
         return []
+
+    def _check_folder(self) -> None:
+        if (self.folder / _COLLECTION_LOG).exists() and not self.has_log:
+            raise self.error("store_mismatch", "belongs to a collection; give each copy its own folder")
 
     def take_lock(self) -> bool:
         """Returns False if the user is brief and the folder is gone. The caller must call `close` in any case."""
@@ -110,6 +119,10 @@ class _StoreFile:
                 return owner
         return None
 
+    def is_unclaimed_by_others(self) -> bool:
+        """Whether a locked store has no log, or that of `owner`."""
+        return self.read_owner() == self.owner if self.has_log else not (self.folder / _STORE_LOG).is_file()
+
     def read(self) -> list[dict[str, JSON]]:
         """Returns the records of a locked store. Unlike `open`, it changes nothing, also if the log is damaged."""
         with self._reporting("read"):
@@ -128,7 +141,8 @@ class _StoreFile:
     def remove(self) -> None:
         """Deletes the files of a locked store. The log goes late, so that an interrupted removal keeps the owner."""
         with self._reporting("removed"):
-            for path in [*self._files(_STORE_DRAFTS), *self._files(_DAMAGED_LOGS), self._path]:
+            logs = [self.folder / _COLLECTION_LOG, self._path]
+            for path in [*self._files(_STORE_DRAFTS), *self._files(_DAMAGED_LOGS), *logs]:
                 path.unlink(missing_ok=True)
             _sync_path(self.folder)
             (self.folder / _STORE_LOCK).unlink()

@@ -8,11 +8,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from ._collection_store import _CollectionFile
 from ._copy_store import _replaying
 from ._errors import StoreError
 from ._frozen import _freeze
 from ._models import JSON
-from ._store_file import _STORE_LOCK, _STORE_LOG, _StoreFile
+from ._store_file import _COLLECTION_LOG, _STORE_LOCK, _STORE_LOG, _StoreFile
 from ._store_records import _StoreReplay
 
 # The most stores that the error for unsent edits names.
@@ -34,13 +35,14 @@ class _StoreScope:
         """Includes the stores that name no owner, because they may be in scope."""
         found = []
         for folder in sorted(self._folders()):
+            kind = _CollectionFile if _CollectionFile.is_in(folder) else _StoreFile
             owner = None
             # The error comes again when the store is read, where it does not affect the other stores.
             with contextlib.suppress(StoreError):
-                owner = _StoreFile(folder, None).read_owner()
+                owner = kind(folder, None).read_owner()
             # Without a readable owner, only the lock's file shows that the folder is a store.
             if self._has_owner(owner) or (owner is None and _has_lock_file(folder)):
-                found.append(_StoreFile(folder, owner, is_brief=True))
+                found.append(kind(folder, owner, is_brief=True))
         return found
 
     def _has_owner(self, owner: dict[str, JSON] | None) -> bool:
@@ -55,7 +57,7 @@ class _StoreScope:
                 raise StoreError("store_failed", detail) from error
 
         for folder, _, names in os.walk(self.root, onerror=check):
-            if _STORE_LOG in names or _STORE_LOCK in names:
+            if _STORE_LOG in names or _COLLECTION_LOG in names or _STORE_LOCK in names:
                 yield Path(folder)
 
 
@@ -69,7 +71,7 @@ def _has_lock_file(folder: Path) -> bool:
 def _locking(file: _StoreFile) -> Iterator[bool]:
     """Yields False if the store has been removed, or replaced by that of another owner."""
     with contextlib.closing(file):
-        yield file.take_lock() and (not file.has_log or file.read_owner() == file.owner)
+        yield file.take_lock() and file.is_unclaimed_by_others()
 
 
 def _replay_of(file: _StoreFile) -> _StoreReplay:
@@ -116,7 +118,7 @@ def _remove_stores(scope: _StoreScope, *, discard_unsent: bool) -> None:
 
 def _has_unsent_edits(file: _StoreFile) -> bool:
     """Raises StoreError if that is unknown."""
-    if file.owner is not None and file.owner["agent"] is None:
+    if isinstance(file, _CollectionFile) or (file.owner is not None and file.owner["agent"] is None):
         return False
     try:
         if damaged := file.damaged_logs():

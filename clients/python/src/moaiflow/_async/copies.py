@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Generic, cast, get_args
 
 from .._callers import _Caller
 from .._copy_changes import CopyChange, _ChangeQueue
-from .._copy_status import CopyStatus, RefusedEdit, UnsentEdits, _StatusQueue
+from .._copy_status import RefusedEdit, UnsentEdits
 from .._drafts import Draft, _Sealer, _Value
 from .._edit_outcomes import EditOutcome
 from .._encoding import _encode_json
@@ -27,9 +27,7 @@ from .._pending_edits import _OpenDraft, _PendingEdit
 from .._quantities import _QuantityChanges
 from .._store_records import _MAX_REFUSED_EDITS
 from .._text_steps import _text_step
-from .concurrency import _AsyncExecutor
 from .copy_lifecycle import _AsyncCopyLifecycle
-from .copy_registry import _close_copies
 from .streams import _AsyncStreamingClient
 
 _DRAFT_TIMEOUT = 30
@@ -63,11 +61,6 @@ class AsyncSynchronizedCopy(_AsyncCopyLifecycle, Generic[_Value]):
     async def __aenter__(self) -> AsyncSynchronizedCopy[_Value]:
         return self
 
-    async def __aexit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
-        # Rejected and undelivered edits are also logged, so they need not replace the block's error.
-        with contextlib.nullcontext() if error is None else contextlib.suppress(Exception):
-            await self.close()
-
     if not TYPE_CHECKING:
         # Type checkers would take this method, or a setter, as permission to assign.
         def __setattr__(self, name, value):
@@ -87,9 +80,7 @@ class AsyncSynchronizedCopy(_AsyncCopyLifecycle, Generic[_Value]):
         A typed copy returns a new instance each time, and changing that instance has no effect. It raises
         `InvalidDocument` while the value does not fit the type.
         """
-        self._check_process()
-        if not (self._edits.pending or self._store or self._client._tokens.function):
-            self._check_error()
+        self._check_readable()
         value: _Value = self._model.read(self._shown) if self._model else self._shown
         return value
 
@@ -97,12 +88,6 @@ class AsyncSynchronizedCopy(_AsyncCopyLifecycle, Generic[_Value]):
     def _shown(self) -> JSON:
         with self._reading():
             return self._edits.value
-
-    @property
-    def status(self) -> CopyStatus:
-        """Whether the copy is connected, how many edits wait, and why it has stopped or cannot save."""
-        with self._reading():
-            return self._live.status()
 
     @property
     def unsent_edits(self) -> UnsentEdits | None:
@@ -294,8 +279,7 @@ class AsyncSynchronizedCopy(_AsyncCopyLifecycle, Generic[_Value]):
         raises `StoreError` if it cannot save them. If this process opens the store again meanwhile, the new copy takes
         over the undelivered edits.
         """
-        if os.getpid() == self._process and not self._has_stopped:
-            await _close_copies([self])
+        await super().close()
 
     # The store
 
@@ -335,41 +319,11 @@ class AsyncSynchronizedCopy(_AsyncCopyLifecycle, Generic[_Value]):
         function.
         """
         self._check_error()
-        return self._dispatcher.subscribe(self._live, _ChangeQueue(), _AsyncExecutor.adapt(callback))
-
-    def on_status(self, callback: Callable[[CopyStatus], object]) -> Callable[[], None]:
-        """Calls `callback` when `status` has changed, and returns a function that unsubscribes it.
-
-        It runs like the callbacks of `on_change`, but gets only the latest status if it falls behind.
-        """
-        self._check_process()
-        with self._lock:
-            queue = _StatusQueue(self._live.status)
-            return self._dispatcher.subscribe(self._live, queue, _AsyncExecutor.adapt(callback))
+        return self._subscribe(_ChangeQueue(), callback)
 
     def changes(self) -> AsyncGenerator[CopyChange, None]:
         """Yields each change after this call, until the copy closes. Raises the error that stops the copy.
 
         A reader that falls 1,000 changes behind gets one change that replaces the whole value.
         """
-        self._check_error()
-        queue = _ChangeQueue()
-        with self._lock:
-            self._live.queues.add(queue)
-        return self._read_changes(queue)
-
-    async def _read_changes(self, queue: _ChangeQueue) -> AsyncGenerator[CopyChange, None]:
-        waits = self._client._runtime.waits
-        while True:
-            self._check_process()
-            with self._lock:
-                change = queue.take()
-                has_ended = self._live.has_ended
-            if change is not None:
-                yield change
-            elif has_ended:
-                self._check_error()
-                return
-            else:
-                waits.check()
-                await self._wait_until(lambda: bool(queue) or self._live.has_ended, 60.0, waits)
+        return self._follow(_ChangeQueue())

@@ -7,18 +7,21 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
+from .._collection_changes import _RowQueue
 from .._copy_changes import _ChangeQueue
 from .._copy_status import _StatusQueue
 from .._errors import WaitEnded, _log
-from .._live_copy import _LiveCopy
+from .._live_view import _AnyView
 from .concurrency import _AsyncInbox, _AsyncRuntime
+
+_ReaderQueue = _ChangeQueue | _RowQueue | _StatusQueue
 
 
 @dataclass(eq=False)
 class _AsyncSubscription:
-    copy: _LiveCopy
+    copy: _AnyView
     callback: Callable[[Any], Awaitable[object]]
-    queue: _ChangeQueue | _StatusQueue
+    queue: _ReaderQueue
 
 
 class _AsyncDispatcher:
@@ -36,7 +39,7 @@ class _AsyncDispatcher:
         self._is_idle = False
 
     def subscribe(
-        self, copy: _LiveCopy, queue: _ChangeQueue | _StatusQueue, callback: Callable[[Any], Awaitable[object]]
+        self, copy: _AnyView, queue: _ReaderQueue, callback: Callable[[Any], Awaitable[object]]
     ) -> Callable[[], None]:
         subscription = _AsyncSubscription(copy, callback, queue)
 
@@ -50,7 +53,7 @@ class _AsyncDispatcher:
 
         def unsubscribe() -> None:
             with self._lock:
-                if isinstance(queue, _ChangeQueue):
+                if not isinstance(queue, _StatusQueue):
                     copy.queues.discard(queue)
                 copy.watchers.discard(watch)
                 self._subscriptions.discard(subscription)
@@ -59,7 +62,7 @@ class _AsyncDispatcher:
 
         with self._lock:
             if not copy.has_ended:
-                if isinstance(queue, _ChangeQueue):
+                if not isinstance(queue, _StatusQueue):
                     copy.queues.add(queue)
                 copy.watchers.add(watch)
                 self._subscriptions.add(subscription)
@@ -88,8 +91,8 @@ class _AsyncDispatcher:
             try:
                 await subscription.callback(change)
             except (Exception, WaitEnded, SystemExit):  # noqa: BLE001, because the other callbacks must still run
-                kind = "change" if isinstance(subscription.queue, _ChangeQueue) else "status"
-                _log.exception("a %s callback of the copy of %s has failed", kind, subscription.copy.key)
+                kind = "status" if isinstance(subscription.queue, _StatusQueue) else "change"
+                _log.exception("a %s callback of %s has failed", kind, subscription.copy.name)
             except BaseException:
                 # The task was cancelled, or the callback awaited a cancelled one. The next change starts another.
                 self._is_running = False

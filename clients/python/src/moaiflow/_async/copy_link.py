@@ -1,4 +1,4 @@
-"""The two background loops that serve all copies of one client in one swarm.
+"""The two background loops that serve all copies and collections of one client in one swarm.
 
 One loop reads the event stream, and applies each update itself. The other sends the requests.
 """
@@ -20,8 +20,9 @@ from .._encoding import _query_string, _quote
 from .._endpoint import _PROBE_TIMEOUT, _Endpoint
 from .._errors import HubError, Unreachable, WaitEnded, _is_transient, _log
 from .._live_copy import _LiveCopy
+from .._live_view import _AnyView
 from .._models import JSON
-from .._older_hubs import _needing_copies
+from .._older_hubs import _needing_collections, _needing_copies
 from .._responses import _EventParser
 from .._retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
 from .._waits import _Waits
@@ -73,7 +74,7 @@ class _AsyncCopyLink:
             loop = functools.partial(self._repeat, step)
             self._resources.callback(self._client._runtime.background(f"moaiflow-copy-{name}", loop, at_shutdown))
 
-    def add(self, copy: _LiveCopy) -> None:
+    def add(self, copy: _AnyView) -> None:
         with self._lock:
             if self._roster.needs_new_stream(copy):
                 self._stream_waits.end()
@@ -85,7 +86,7 @@ class _AsyncCopyLink:
             self._roster.schedule(copy)
             self._wake_sender()
 
-    def remove(self, copy: _LiveCopy) -> None:
+    def remove(self, copy: _AnyView) -> None:
         """Ends the copy, and tells the hub in the background."""
         with self._lock:
             self._roster.remove(copy)
@@ -172,7 +173,9 @@ class _AsyncCopyLink:
                                 self._check_end(event.get("reason"))
                                 return
                             self._receive_event(stream, name, event)
-                        self._roster.check_openings(time.monotonic())
+                        # A large opening may still be arriving over a slow connection.
+                        if not parser.is_within_line:
+                            self._roster.check_openings(time.monotonic())
                         self._wake_sender()
             raise _AttemptFailed(http.client.HTTPException("the stream ended unexpectedly"))
         except BaseException as error:
@@ -195,7 +198,7 @@ class _AsyncCopyLink:
             self._request_waits = _Waits(self._waits)
             self._roster.connect(stream)
             self._send_now()
-        elif name in ("update", "sync") and not self._stream_waits.is_ended:
+        elif name in ("update", "sync", "rows", "refused") and not self._stream_waits.is_ended:
             if self._client._consistency.positions:
                 self._client._consistency.record(self._path, event.get("cursor"))
             self._roster.receive_event(name, event, time.monotonic())
@@ -268,9 +271,10 @@ class _AsyncCopyLink:
             self._has_suspect_connections = False
             await self._client._runtime.transport.discard_idle()
         try:
-            response = await self._client._call(
-                "POST", self._swarm_path + request.path, request.body, key=request.idempotency_key, has=request.has,
-                patience=0, is_idempotent=True, waits=waits, is_interruptible=True)
+            with _needing_collections() if request.collects else contextlib.nullcontext():
+                response = await self._client._call(
+                    "POST", self._swarm_path + request.path, request.body, key=request.idempotency_key,
+                    has=request.has, patience=0, is_idempotent=True, waits=waits, is_interruptible=True)
         except (HubError, Unreachable) as error:
             if _is_transient(error) and not (self._request_backoff.has_started or self._failures or self.has_stopped):
                 _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, error)

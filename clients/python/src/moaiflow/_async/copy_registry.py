@@ -1,4 +1,4 @@
-"""Keeps the open copies of one client in one process, and closes them together."""
+"""Keeps the open copies and collections of one client in one process, and closes them together."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import contextlib
 import functools
 import threading
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from .._errors import HubError, StoreError, Unreachable, _is_transient
 from .._store_file import _StoreFile
@@ -16,7 +16,7 @@ from .copy_link import _AsyncCopyLink
 from .streams import _AsyncStreamingClient
 
 if TYPE_CHECKING:
-    from .copy_lifecycle import _AsyncCopyLifecycle
+    from .view_lifecycle import _AsyncViewLifecycle
 
 
 class _AsyncCopyRegistry:
@@ -27,7 +27,7 @@ class _AsyncCopyRegistry:
         self._client = client
         self._runtime = client._runtime
         # The loop of each copy.
-        self._copies: dict[_AsyncCopyLifecycle, object] = {}
+        self._copies: dict[_AsyncViewLifecycle[Any], object] = {}
         self._links: dict[tuple[object, str], _AsyncCopyLink] = {}
         self._dispatchers: dict[object, _AsyncDispatcher] = {}
         self._cancel_exit_handler: Callable[[], object] | None = None
@@ -36,7 +36,7 @@ class _AsyncCopyRegistry:
     def of(client: _AsyncStreamingClient) -> _AsyncCopyRegistry:
         return client._runtime.attachment(_AsyncCopyRegistry, functools.partial(_AsyncCopyRegistry, client))
 
-    def add(self, copy: _AsyncCopyLifecycle, swarm: str) -> tuple[_AsyncCopyLink, _AsyncDispatcher]:
+    def add(self, copy: _AsyncViewLifecycle[Any], swarm: str) -> tuple[_AsyncCopyLink, _AsyncDispatcher]:
         # Unlike atexit, this also runs when a multiprocessing child ends. The import is slow.
         from multiprocessing.util import Finalize
 
@@ -57,7 +57,7 @@ class _AsyncCopyRegistry:
                 self._dispatchers[loop] = _AsyncDispatcher(self._runtime, self.lock)
             return link, self._dispatchers[loop]
 
-    def forget(self, copy: _AsyncCopyLifecycle) -> None:
+    def forget(self, copy: _AsyncViewLifecycle[Any]) -> None:
         with self.lock:
             loop = self._copies.pop(copy, None)
             self._links = {key: link for key, link in self._links.items() if not link.has_stopped}
@@ -67,7 +67,7 @@ class _AsyncCopyRegistry:
                 self._cancel_exit_handler()
                 self._cancel_exit_handler = None
 
-    def open_stores(self) -> dict[_AsyncCopyLifecycle, _StoreFile]:
+    def open_stores(self) -> dict[_AsyncViewLifecycle[Any], _StoreFile]:
         """The store of each copy that is not closing."""
         with self.lock:
             return {copy: copy._store.file for copy in self._copies if copy._store and not copy._is_closing}
@@ -86,7 +86,7 @@ class _AsyncCopyRegistry:
             copy._abandon()
 
 
-async def _close_copies(copies: Sequence[_AsyncCopyLifecycle]) -> None:
+async def _close_copies(copies: Sequence[_AsyncViewLifecycle[Any]]) -> None:
     """Closes copies, and raises the first error. It waits only once for a hub that is down."""
     errors: list[Exception] = []
     is_slow = False
@@ -103,7 +103,7 @@ async def _close_copies(copies: Sequence[_AsyncCopyLifecycle]) -> None:
             except Exception as error:  # noqa: BLE001, because it is raised below
                 is_outage = isinstance(error, (HubError, Unreachable)) and _is_transient(error)
                 is_slow = is_slow or is_outage
-                if copy._edits.pending and not copy._has_stopped:
+                if copy._live.has_pending_edits and not copy._has_stopped:
                     is_down = is_down or is_outage
                     if copy._store is None:
                         errors.append(error)

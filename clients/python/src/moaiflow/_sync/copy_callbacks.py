@@ -8,18 +8,21 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from .._collection_changes import _RowQueue
 from .._copy_changes import _ChangeQueue
 from .._copy_status import _StatusQueue
 from .._errors import WaitEnded, _log
-from .._live_copy import _LiveCopy
+from .._live_view import _AnyView
 from .concurrency import _Inbox, _Runtime
+
+_ReaderQueue = _ChangeQueue | _RowQueue | _StatusQueue
 
 
 @dataclass(eq=False)
 class _Subscription:
-    copy: _LiveCopy
+    copy: _AnyView
     callback: Callable[[Any], object]
-    queue: _ChangeQueue | _StatusQueue
+    queue: _ReaderQueue
 
 
 class _Dispatcher:
@@ -37,7 +40,7 @@ class _Dispatcher:
         self._is_idle = False
 
     def subscribe(
-        self, copy: _LiveCopy, queue: _ChangeQueue | _StatusQueue, callback: Callable[[Any], object]
+        self, copy: _AnyView, queue: _ReaderQueue, callback: Callable[[Any], object]
     ) -> Callable[[], None]:
         subscription = _Subscription(copy, callback, queue)
 
@@ -51,7 +54,7 @@ class _Dispatcher:
 
         def unsubscribe() -> None:
             with self._lock:
-                if isinstance(queue, _ChangeQueue):
+                if not isinstance(queue, _StatusQueue):
                     copy.queues.discard(queue)
                 copy.watchers.discard(watch)
                 self._subscriptions.discard(subscription)
@@ -60,7 +63,7 @@ class _Dispatcher:
 
         with self._lock:
             if not copy.has_ended:
-                if isinstance(queue, _ChangeQueue):
+                if not isinstance(queue, _StatusQueue):
                     copy.queues.add(queue)
                 copy.watchers.add(watch)
                 self._subscriptions.add(subscription)
@@ -89,8 +92,8 @@ class _Dispatcher:
             try:
                 subscription.callback(change)
             except (Exception, WaitEnded, SystemExit):  # noqa: BLE001, because the other callbacks must still run
-                kind = "change" if isinstance(subscription.queue, _ChangeQueue) else "status"
-                _log.exception("a %s callback of the copy of %s has failed", kind, subscription.copy.key)
+                kind = "status" if isinstance(subscription.queue, _StatusQueue) else "change"
+                _log.exception("a %s callback of %s has failed", kind, subscription.copy.name)
             except BaseException:
                 # The task was cancelled, or the callback awaited a cancelled one. The next change starts another.
                 self._is_running = False

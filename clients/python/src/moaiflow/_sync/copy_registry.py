@@ -1,5 +1,5 @@
 # Generated from _async/copy_registry.py by Tools/generate-python. Do not edit.
-"""Keeps the open copies of one client in one process, and closes them together."""
+"""Keeps the open copies and collections of one client in one process, and closes them together."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import contextlib
 import functools
 import threading
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from .._errors import HubError, StoreError, Unreachable, _is_transient
 from .._store_file import _StoreFile
@@ -17,7 +17,7 @@ from .copy_link import _CopyLink
 from .streams import _StreamingClient
 
 if TYPE_CHECKING:
-    from .copy_lifecycle import _CopyLifecycle
+    from .view_lifecycle import _ViewLifecycle
 
 
 class _CopyRegistry:
@@ -28,7 +28,7 @@ class _CopyRegistry:
         self._client = client
         self._runtime = client._runtime
         # The loop of each copy.
-        self._copies: dict[_CopyLifecycle, object] = {}
+        self._copies: dict[_ViewLifecycle[Any], object] = {}
         self._links: dict[tuple[object, str], _CopyLink] = {}
         self._dispatchers: dict[object, _Dispatcher] = {}
         self._cancel_exit_handler: Callable[[], object] | None = None
@@ -37,7 +37,7 @@ class _CopyRegistry:
     def of(client: _StreamingClient) -> _CopyRegistry:
         return client._runtime.attachment(_CopyRegistry, functools.partial(_CopyRegistry, client))
 
-    def add(self, copy: _CopyLifecycle, swarm: str) -> tuple[_CopyLink, _Dispatcher]:
+    def add(self, copy: _ViewLifecycle[Any], swarm: str) -> tuple[_CopyLink, _Dispatcher]:
         # Unlike atexit, this also runs when a multiprocessing child ends. The import is slow.
         from multiprocessing.util import Finalize
 
@@ -58,7 +58,7 @@ class _CopyRegistry:
                 self._dispatchers[loop] = _Dispatcher(self._runtime, self.lock)
             return link, self._dispatchers[loop]
 
-    def forget(self, copy: _CopyLifecycle) -> None:
+    def forget(self, copy: _ViewLifecycle[Any]) -> None:
         with self.lock:
             loop = self._copies.pop(copy, None)
             self._links = {key: link for key, link in self._links.items() if not link.has_stopped}
@@ -68,7 +68,7 @@ class _CopyRegistry:
                 self._cancel_exit_handler()
                 self._cancel_exit_handler = None
 
-    def open_stores(self) -> dict[_CopyLifecycle, _StoreFile]:
+    def open_stores(self) -> dict[_ViewLifecycle[Any], _StoreFile]:
         """The store of each copy that is not closing."""
         with self.lock:
             return {copy: copy._store.file for copy in self._copies if copy._store and not copy._is_closing}
@@ -87,7 +87,7 @@ class _CopyRegistry:
             copy._abandon()
 
 
-def _close_copies(copies: Sequence[_CopyLifecycle]) -> None:
+def _close_copies(copies: Sequence[_ViewLifecycle[Any]]) -> None:
     """Closes copies, and raises the first error. It waits only once for a hub that is down."""
     errors: list[Exception] = []
     is_slow = False
@@ -104,7 +104,7 @@ def _close_copies(copies: Sequence[_CopyLifecycle]) -> None:
             except Exception as error:  # noqa: BLE001, because it is raised below
                 is_outage = isinstance(error, (HubError, Unreachable)) and _is_transient(error)
                 is_slow = is_slow or is_outage
-                if copy._edits.pending and not copy._has_stopped:
+                if copy._live.has_pending_edits and not copy._has_stopped:
                     is_down = is_down or is_outage
                     if copy._store is None:
                         errors.append(error)

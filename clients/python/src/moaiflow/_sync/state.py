@@ -20,7 +20,7 @@ from .._frozen import _ABSENT
 from .._model_edits import _initial_document
 from .._model_types import _ModelClass
 from .._models import _OMITTED, JSON, Batch, Change, Reading, Written
-from .._older_hubs import _needing_copies, _needing_documents, _needing_transactions
+from .._older_hubs import _needing_copies, _needing_documents, _needing_transactions, _needing_undo
 from .._operations import _check_value_class, _CopyKind
 from .._stored_values import _stored_value
 from .._typed_writes import _SENT_VALUES
@@ -39,6 +39,7 @@ from ..types import (
 from .client import _PAGE_SIZE
 from .copies import SynchronizedCopy
 from .documents import _ConflictReader, _DocumentWriter
+from .live_collections import LiveCollection, _Conditions
 from .stores import _clear_stores, _send_stored
 from .transaction import _DEFAULT_ATTEMPTS, Transaction, _Returned, _run_transaction
 
@@ -260,8 +261,46 @@ class StateReader(_ConflictReader):
         copy._open(first_value)
         return copy
 
+    @overload
+    def collection(
+        self, prefix: str, type: None = ..., *, fields: Collection[str] | None = ..., where: _Conditions | None = ...,
+        store: str | os.PathLike[str] | None = ...,
+    ) -> LiveCollection[JSON]: ...
+
+    @overload
+    def collection(
+        self, prefix: str, type: type[_Value], *, fields: Collection[str] | None = ..., where: _Conditions | None = ...,
+        store: str | os.PathLike[str] | None = ...,
+    ) -> LiveCollection[_Value]: ...
+
+    def collection(
+        self, prefix: str, type: _ModelClass | None = None, *, fields: Collection[str] | None = None,
+        where: _Conditions | None = None, store: str | os.PathLike[str] | None = None,
+    ) -> LiveCollection[JSON]:
+        """Opens the live rows of the keys that start with `prefix`. When this returns, they are current.
+
+        A row is the key's value, or only its top-level `fields`, of which there can be 32. A change of another field
+        sends nothing. `where` lists the allowed values of top-level fields, as in {"status": ["open", None]}. A missing
+        field matches None. With a pydantic model or a dataclass as the type, the rows are instances of it.
+
+        With `store`, the collection keeps its rows in that folder, which belongs to it alone. It then opens without a
+        hub, and this call waits at most 2 s for the current rows. Damage or a changed query empties the store.
+
+        It needs only the right to read. Close it when you are done, or use it as a context manager.
+
+        Raises:
+            HubError: With the code `invalid`, the query is bad, the rows exceed 8 MiB, or this client has 100
+                collections open in the swarm.
+            StoreError: The store is locked, or is a copy's.
+        """
+        collection: LiveCollection[JSON] = LiveCollection(
+            self._swarm.hub, self._swarm.name, "state", prefix=prefix, type=type, fields=fields, where=where,
+            store=store)
+        collection._open(_ABSENT)
+        return collection
+
     def clear_stores(self, folder: str | os.PathLike[str], discard_unsent: bool = False) -> None:
-        """Closes this client's copies that have their stores in `folder`, and removes the stores, as for a logout.
+        """Closes this client's copies and collections with stores in `folder`, and removes the stores, as for a logout.
 
         It covers the stores of this agent and the read-only stores, both of this swarm, at any depth. It leaves all
         other stores and files, and does not follow symbolic links. Refused edits are removed with their stores. Call
@@ -468,6 +507,34 @@ class State(StateReader, _DocumentWriter):
         except HubError as error:
             if error.code != "condition_failed":
                 raise
+
+    def undo(self, key: str, *, agent: str, dry_run: bool = False, id: str | None = None) -> RewindReport:
+        """Undoes the last change of `key` by `agent` that is still in effect. It needs only the right to write the key.
+
+        A change is one write, or a copy's edits back to a pause of 10 s. In typed text, exactly that agent's characters
+        go. A part that cannot be undone without garbling later edits stays, and is listed in the report's `conflicts`.
+        Pass the report's `revision` to `redo`. It is None if nothing was written.
+
+        Raises:
+            HubError: With the code `invalid`, the change wrote several keys. With `trimmed`, its history is gone.
+        """
+        return self._undo({"agent_id": agent, "last": True}, key, dry_run, id)
+
+    def redo(
+        self, key: str, revision: str | int, *, dry_run: bool = False, id: str | None = None
+    ) -> RewindReport:
+        """Reverses your own undo of `key`, given the `revision` in its report."""
+        if revision is None:
+            raise ValueError(f"there is nothing to redo, because the undo of {key} has written nothing")
+        return self._undo({"revision": revision}, key, dry_run, id)
+
+    def _undo(self, target: dict[str, JSON], key: str, dry_run: bool, id: str | None) -> RewindReport:
+        # Without a key, the hub would take the request for a rewind of the whole entry.
+        if not isinstance(key, str):
+            raise TypeError(f"a key must be a string, not {key!r}")
+        body = target | {"state_key": key, "author": self.agent, "dry_run": dry_run}
+        with _needing_undo():
+            return self._swarm._call("POST", "/rewind", body, key=_idempotency_key(id), has="changes")
 
     def rewind(
         self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,

@@ -9,6 +9,7 @@ import os
 from collections.abc import Iterable
 from typing import Literal
 
+from .._collection_store import _CollectionFile
 from .._copy_status import RefusedEdit, StoreReport
 from .._errors import EditRejected, HubError, StoreError, Unreachable, _is_transient
 from .._frozen import _ABSENT
@@ -26,7 +27,8 @@ def _send_stored(
 ) -> list[StoreReport]:
     scope = _StoreScope(_store_folder(folder), swarm, frozenset([agent]))
     sender = _StoreSender(client)
-    reports = [sender.send(file) for file in client._runtime.run_blocking(scope.find)]
+    files = client._runtime.run_blocking(scope.find)
+    reports = [sender.send(file) for file in files if not isinstance(file, _CollectionFile)]
     return [report for report in reports if report is not None]
 
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import os
 from collections.abc import Generator, Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, cast
 
@@ -13,6 +14,7 @@ from .._changes import PendingChange, PreparedChange, _Approvable, _Check, _send
 from .._documents import _prepared_writes
 from .._encoding import _idempotency_key, _query_flag, _quote, _task_path, _timestamp, _without_none
 from .._errors import HubError, TaskExpired, TaskNotCompleted, _is_transient, _log
+from .._frozen import _ABSENT
 from .._models import JSON, _TaskRef
 from .._older_hubs import _for_older_hub, _needing_policy_route, _needing_transactions
 from .._policies import PolicyReport
@@ -39,6 +41,7 @@ from ..types import (
     TrimReport,
 )
 from .client import _PAGE_SIZE
+from .live_collections import LiveCollection, _Conditions
 from .member import Member
 from .memory import MemoryReader
 from .state import StateReader
@@ -218,6 +221,19 @@ class Swarm:
     def questions(self, *, open: bool | None = None) -> Generator[Question, None, None]:
         """Yields the agents' questions to people, oldest first. `open` selects only the open or the closed ones."""
         return self._pages("/questions", "questions", {"open": _query_flag(open)})
+
+    def question_collection(
+        self, *, where: _Conditions | None = None, store: str | os.PathLike[str] | None = None
+    ) -> LiveCollection[Question]:
+        """Opens the live rows of the open questions, by their IDs. A question leaves when it has ended.
+
+        `where` and `store` work as in `State.collection`. For example, {"person": ["kim", None]} selects the
+        questions to kim and those that name no person.
+        """
+        collection: LiveCollection[Question] = LiveCollection(
+            self.hub, self.name, "questions", where=where, store=store)
+        collection._open(_ABSENT)
+        return collection
 
     def question(self, id: str, *, wait_ms: int = 0) -> Question:
         """Returns a question, after waiting up to `wait_ms` for its answer.
