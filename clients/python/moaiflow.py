@@ -86,7 +86,8 @@ from json.encoder import encode_basestring
 from pathlib import Path
 from types import CodeType, FrameType, UnionType
 from typing import (
-    Any, Generic, IO, Literal, NamedTuple, NoReturn, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, get_args, overload)
+    Any, Generic, IO, Literal, NamedTuple, NoReturn, Protocol, TYPE_CHECKING, TypeVar, TypedDict, cast, get_args,
+    overload)
 
 __all__ = [
     "Answer", "Batch", "Change", "CollectionChange", "CopyChange", "CopyStatus", "Discarded", "DocumentWrite", "Draft",
@@ -9745,8 +9746,8 @@ class _LiveCollection(_LiveView[_RowQueue]):
         self.rows = self.rows._updated({key: after.row for key, (_, after) in changes.items()})
         self.misfits = self.misfits._updated({key: after.misfit or _ABSENT for key, (_, after) in changes.items()})
         self.cursor = cursor
-        for queue in self.queues:
-            queue.put(changes, cursor)
+        for reader in self.queues:
+            reader.put(changes, cursor)
 
     def _decode(self, key: str, row: JSON) -> _RowVersion:
         if self._model is None:

@@ -34,6 +34,13 @@ class SharedTests(unittest.TestCase):
             "test_the_callbacks_of_all_copies_share_one_thread",
             "test_undoing_a_rejected_edit_does_not_erase_the_edit_of_another_agent")
 
+    @pytest.mark.real_time
+    def test_collections(self) -> None:
+        self.check("test_collections")
+
+    def test_undo(self) -> None:
+        self.check("test_undo")
+
     def test_appends(self) -> None:
         self.check("test_appends")
 

@@ -69,8 +69,8 @@ class _LiveCollection(_LiveView[_RowQueue]):
         self.rows = self.rows._updated({key: after.row for key, (_, after) in changes.items()})
         self.misfits = self.misfits._updated({key: after.misfit or _ABSENT for key, (_, after) in changes.items()})
         self.cursor = cursor
-        for queue in self.queues:
-            queue.put(changes, cursor)
+        for reader in self.queues:
+            reader.put(changes, cursor)
 
     def _decode(self, key: str, row: JSON) -> _RowVersion:
         if self._model is None:
