@@ -3,6 +3,7 @@
 import contextlib
 import socket
 import threading
+import time
 import unittest
 from dataclasses import dataclass
 
@@ -19,6 +20,8 @@ class Network:
         self.dropped = 0
         self.links: list[Link] = []
         self.is_up = True
+        # With a limit, the relay carries 20 pieces a second.
+        self.bytes_per_second: int | None = None
         self._port = port
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.url = f"http://127.0.0.1:{self._listener.getsockname()[1]}"
@@ -57,7 +60,9 @@ class Network:
 
     def _pump(self, source: socket.socket, sink: socket.socket, link: Link) -> None:
         with contextlib.suppress(OSError):
-            while data := source.recv(1 << 16):
+            while data := source.recv(self.bytes_per_second // 20 if self.bytes_per_second else 1 << 16):
+                if self.bytes_per_second:
+                    time.sleep(len(data) / self.bytes_per_second)
                 if link.is_silent:
                     self.dropped += len(data)
                 else:

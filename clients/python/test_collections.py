@@ -189,12 +189,20 @@ class ConnectionTests(CollectionTests):
         eventually(lambda: second.rows == {"t/1": copy.value} == {"t/1": {"a": 1}})
         self.assertEqual((first.rows, sum("/events" in request.line for request in self.proxy.requests)), ({}, 1))
 
+    @pytest.mark.real_time
     def test_an_opening_that_does_not_come_causes_a_reconnect(self) -> None:
         state = self.behind_proxy(timeout=0.5)
         json = {"Content-Type": "application/json"}
         self.proxy.inject(Fault("respond", on="/collect", status=200, headers=json, body='{"collecting": true}'))
         self.state.set("t/1", 1)
         self.assertEqual(state.collection("t/").rows, {"t/1": 1})
+
+    @pytest.mark.real_time
+    def test_an_opening_may_take_longer_than_the_timeout_while_it_is_arriving(self) -> None:
+        self.fill(200)
+        network = Network(self, self.hub.port)
+        network.bytes_per_second = 30_000
+        self.assertEqual(len(self.state_at(network.url, timeout=0.7, patience=10).collection("t/").rows), 200)
 
     def test_an_older_hub_is_named_as_the_cause(self) -> None:
         state = self.behind_proxy()

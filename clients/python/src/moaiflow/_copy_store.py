@@ -139,7 +139,7 @@ class _CopyStore(Generic[_SomeRecorder]):
             (self.file.rewrite if record.is_whole else self.file.append)(record.fields)
         except (OSError, ValueError) as error:
             failure = self.file.error(
-                "store_failed", f"cannot be saved ({error}), so new edits are only in memory; check the folder's disk")
+                "store_failed", f"cannot be saved ({error}), so changes are only in memory; check the folder's disk")
             failure.__cause__ = error
             if self.error is None:
                 _log.warning("%s", failure)
