@@ -7083,7 +7083,7 @@ _Row = TypeVar("_Row")
 
 @dataclass(frozen=True)
 class CollectionChange(Generic[_Row]):
-    """What has changed in a collection since the reader's previous change, from its `on_change` or `changes`."""
+    """A change of a collection's rows or misfits, from its `on_change` or `changes`."""
 
     # The rows that are new or different.
     rows: dict[str, _Row]
@@ -9354,7 +9354,7 @@ class _CopyStore(Generic[_SomeRecorder]):
             report()
 
 
-# _live_view.py: What a copy and a collection have in common as users of one stream.
+# _live_view.py: The state that copies and collections have in common, because they share a stream.
 
 _Queue = TypeVar("_Queue")
 

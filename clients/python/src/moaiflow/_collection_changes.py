@@ -15,7 +15,7 @@ _Row = TypeVar("_Row")
 
 @dataclass(frozen=True)
 class CollectionChange(Generic[_Row]):
-    """What has changed in a collection since the reader's previous change, from its `on_change` or `changes`."""
+    """A change of a collection's rows or misfits, from its `on_change` or `changes`."""
 
     # The rows that are new or different.
     rows: dict[str, _Row]

@@ -1,4 +1,4 @@
-"""What a copy and a collection have in common as users of one stream."""
+"""The state that copies and collections have in common, because they share a stream."""
 
 from __future__ import annotations
 
