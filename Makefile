@@ -57,6 +57,14 @@ demo: setup ## build moai-flow, and run both demos in a temporary folder
 	@printf '\nTo use this build and the Python client in your shell, run:\n  export PATH="%s:$$PATH" PYTHONPATH="%s"\n' \
 	  '$(CURDIR)/.build/$(DEMO_CONFIGURATION)' '$(CURDIR)/clients/python/src'
 
+.PHONY: desk
+desk: setup ## build moai-flow, and run Examples/SupportDesk with its data in .build-desk
+	@Tools/build --configuration $(DEMO_CONFIGURATION) --product moai-flow
+	@Tools/typescript build
+	@Tools/python.sh
+	@MOAI_FLOW="$(CURDIR)/.build/$(DEMO_CONFIGURATION)/moai-flow" PYTHONPATH="$(CURDIR)/clients/python/src" \
+	  .build-python/bin/python Examples/SupportDesk/desk.py .build-desk
+
 .PHONY: install
 install: setup ## build with optimizations, and install moai-flow and moai-flow-dev into PREFIX/bin
 	@Tools/build --configuration release --product moai-flow
