@@ -31,6 +31,7 @@ const ROUTES = {
   "GET ~/conflicts/{conflict}": "conflicts",
   "POST ~/conflicts/{conflict}/settle": "keys",
   "POST ~/copies/close": "closed",
+  "POST ~/copies/collect": "collecting",
   "POST ~/copies/confirm": "confirmed",
   "POST ~/copies/open": "opened",
   "POST ~/copies/unwatch": "watching",

@@ -1,4 +1,5 @@
 export {Approval, TaskOption} from "./approvals.js";
+export {Collection, CollectionOptions} from "./collection/collection.js";
 export {BindOptions, TextField} from "./copy/binding/field.js";
 export {CopyChange} from "./copy/changes.js";
 export {AppendOptions, Draft, ReadOnlyCopy, SynchronizedCopy, UnsentEdits} from "./copy/copy.js";

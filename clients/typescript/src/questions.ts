@@ -1,9 +1,13 @@
 import {Api, paginate, split} from "./api.js";
 import {answerItems, Approval, logWarning, sendWithTask, TaskOption} from "./approvals.js";
+import type {Collection, CollectionOptions} from "./collection/collection.js";
+import type {CollectionQuery} from "./collection/messages.js";
+import {openCollection} from "./collection/opening.js";
 import {unlessMissing} from "./errors.js";
 import type {ProposedChange, Question} from "./generated/responses.js";
 import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
 import type {Fields, Result} from "./route-types.js";
+import {fromWire, toWire} from "./wire.js";
 
 export interface QuestionOptions extends
     Omit<Fields<"POST ~/questions", "question"|"onAnswer"|"task"|"waitMs">, keyof WriteOptions> {
@@ -26,13 +30,18 @@ export interface AnswerOptions extends WriteOptions {
   changeHash?: string;
 }
 
+export interface QuestionCollectionOptions extends Pick<CollectionOptions, "store"|"signal"> {
+  /** The allowed values of a question's fields, such as `{agentId: ["drafter"]}`. A missing field matches null. */
+  where?: {[Field in keyof Question]?: ReadonlyArray<Question[Field]|null>};
+}
+
 /** Reads the questions that agents ask of people. */
 export class QuestionReader {
   /** @internal */
   protected readonly api: Api;
 
   /** @internal */
-  constructor(api: Api) {
+  constructor(api: Api, private readonly reader?: string) {
     this.api = api;
   }
 
@@ -45,6 +54,12 @@ export class QuestionReader {
   list({open, signal}: ReadOptions&{open?: boolean} = {}): AsyncIterable<Question> {
     return paginate(
         page => this.api.call("GET ~/questions", {query: {...page, open}}, {signal}), page => page.questions);
+  }
+
+  /** Opens the open questions by ID, as live rows like those of `state.collection`. */
+  async collection({where, store, signal}: QuestionCollectionOptions = {}): Promise<Collection<Question>> {
+    const query = {source: "questions", where: toWire(where)} as CollectionQuery;
+    return openCollection(this.api, query, {store, signal, agent: this.reader, convert: fromWire});
   }
 
   /** Returns what each choice would change now, and whether it still applies. It is empty after the question ends. */
@@ -65,7 +80,7 @@ export class QuestionReader {
 export class Questions extends QuestionReader {
   /** @internal */
   constructor(api: Api, private readonly agentId: string) {
-    super(api);
+    super(api, agentId);
   }
 
   /** Asks a person. With `waitMs`, waits for the answer. The question stays open if the wait ends or is aborted. */

@@ -1,5 +1,7 @@
 import {Api, paginate, paginateBack, split} from "./api.js";
 import {ChangeFeed, readChanges} from "./changes.js";
+import type {Collection, CollectionOptions} from "./collection/collection.js";
+import {openCollection} from "./collection/opening.js";
 import {openSession, ReadOnlyCopy, SynchronizedCopy} from "./copy/copy.js";
 import type {CopyKind} from "./copy/state/operations.js";
 import {clearStores} from "./copy/store/clearing.js";
@@ -91,6 +93,18 @@ export interface RewindOptions extends Fields<"POST ~/rewind", "author"> {
   agentId?: string;
 }
 
+export interface UndoOptions extends WriteOptions {
+  /** The agent whose last change to undo. */
+  agent: string;
+  /** Only reports what the call would do. */
+  dryRun?: boolean;
+}
+
+export interface RedoOptions extends Omit<UndoOptions, "agent"> {
+  /** The `revision` in the report of your undo. */
+  revision: number;
+}
+
 export interface SyncReport extends Omit<Result<"POST ~/state/{state_key}/sync">, "result"> {
   /** The key after the sync, or null if it does not exist. */
   result: Reading|null;
@@ -104,7 +118,7 @@ export class StateReader {
   protected readonly readHeaders: Record<string, string> = {};
 
   /** @internal */
-  constructor(api: Api) {
+  constructor(api: Api, private readonly reader?: string) {
     this.api = api;
   }
 
@@ -197,6 +211,18 @@ export class StateReader {
   }
 
   /**
+   * Opens the live rows of all keys with a prefix. Without a store, it waits until they are current. It rejects with
+   * `invalid` if the rows exceed 8 MiB, or if the stream already has 100 collections. The tabs of a login share one
+   * stream. Only `parse` checks the type `Row`.
+   */
+  async collection<Row = JsonObject>(prefix: string, options: CollectionOptions<Row> = {}): Promise<Collection<Row>> {
+    if (typeof prefix !== "string") throw new TypeError(`the prefix must be a string, such as "tickets/"`);
+    const {fields, where, store, parse, signal} = options;
+    return openCollection(
+        this.api, {source: "state", prefix, fields, where}, {store, parse, signal, agent: this.reader});
+  }
+
+  /**
    * Delivers what has changed since a position, and then each new change. The stream resumes after a lost connection
    * without gaps or repeats, and waits for its hub for as long as you read it. It ends if the swarm is deleted.
    */
@@ -216,7 +242,7 @@ export class StateReader {
 export class State extends StateReader {
   /** @internal */
   constructor(api: Api, private readonly agentId: string) {
-    super(api);
+    super(api, agentId);
     // The hub accepts a reading's revision as a base if it knows who has read the value. A browser could not read from
     // a hub of 0.6.0 with this header, because that hub's CORS policy does not allow it.
     if (isNode()) this.readHeaders["moai-reader"] = encodeURIComponent(agentId);
@@ -254,7 +280,7 @@ export class State extends StateReader {
    *     The default there is all stores.
    */
   async sendStored(place = "", {signal}: ReadOptions = {}): Promise<SendReport[]> {
-    const survey = new StoreSurvey(this.api, this.agentId, place);
+    const survey = new StoreSurvey(this.api, this.agentId, place, "copies");
     const scope = this.api.transport.scope(signal);
     try {
       return await new StoreSender(survey, ({key, kind}) => this.creationOf(key, kind), scope.signal).run();
@@ -264,7 +290,9 @@ export class State extends StateReader {
   }
 
   /**
-   * Closes this client's copies of this agent's stores, and removes the stores, for example at logout. It needs no hub.
+   * Removes this agent's stores, for example at logout, and closes this client's copies and collections that have them.
+   * It needs no hub. It also removes the stores of collections that were opened without an agent.
+   *
    * If a store has unsent edits, it rejects with an `UnsentEditsError` and removes nothing. It also removes nothing if
    * closing a copy fails. Refused edits are removed with their store, and are listed in its report. A store that
    * another tab, process or client has open stays, and is reported as "in_use".
@@ -272,7 +300,7 @@ export class State extends StateReader {
    * @param place As for `sendStored`.
    */
   async clearStores(place = "", {discardUnsent, signal}: ClearOptions = {}): Promise<ClearReport[]> {
-    return clearStores(new StoreSurvey(this.api, this.agentId, place), discardUnsent === true, signal);
+    return clearStores(new StoreSurvey(this.api, this.agentId, place, "all"), discardUnsent === true, signal);
   }
 
   private creationOf(key: string, type: CopyKind): KeyCreation {
@@ -401,6 +429,33 @@ export class State extends StateReader {
   async rewind(options: RewindOptions): Promise<RewindReport> {
     const [call, fields] = split(options);
     return this.api.call("POST ~/rewind", {body: {...fields, author: this.agentId}}, call);
+  }
+
+  /**
+   * Undoes an agent's last change of a key, and keeps what others have written since. A change is one write, or a
+   * copy's edits back to a pause of 10 s. Calling it again undoes the change before. You need only the right to write
+   * the key. The report's `conflicts` lists the parts that have stayed, and its `revision` is null if nothing changed.
+   */
+  async undo(key: string, options: UndoOptions): Promise<RewindReport> {
+    if (typeof options?.agent !== "string")
+      throw new TypeError(`pass whose change to undo, such as {agent: "drafter"}`);
+    const [call, {agent, dryRun}] = split(options);
+    return this.rewindKey(key, {...call, agentId: agent, last: true, dryRun});
+  }
+
+  /** Reverses one of your own undos. */
+  async redo(key: string, options: RedoOptions): Promise<RewindReport> {
+    if (typeof options?.revision !== "number") {
+      throw new TypeError("pass the revision from the report of state.undo; if that is null, there is nothing to redo");
+    }
+    const [call, {revision, dryRun}] = split(options);
+    return this.rewindKey(key, {...call, revision, dryRun});
+  }
+
+  private rewindKey(key: string, options: RewindOptions&{last?: boolean}): Promise<RewindReport> {
+    // Without a key, the hub would rewind all keys.
+    if (typeof key !== "string" || key === "") throw new TypeError("the state key must be a string that is not empty");
+    return this.rewind({...options, stateKey: key} as RewindOptions);
   }
 
   /**

@@ -1,6 +1,6 @@
 import {abortable, after, Scope} from "../abort.js";
 import type {Api} from "../api.js";
-import {EditRejectedError, MoaiFlowError, UnreachableError} from "../errors.js";
+import {EditRejectedError, MoaiFlowError} from "../errors.js";
 import {withPlainNumbers} from "../floats.js";
 import type {DocumentConflict} from "../generated/responses.js";
 import type {Json} from "../json.js";
@@ -8,11 +8,11 @@ import {atExit} from "../platform/at-exit.js";
 import {randomId} from "../platform/random.js";
 import {UnloadWarning} from "../platform/unload-warning.js";
 import {currentHandler} from "../running-handlers.js";
-import {isRefusal} from "../transport/tokens.js";
 import type {FieldInput} from "./binding/field-input.js";
 import {ChangeDelivery, MAX_LOST_EDITS} from "./changes.js";
 import {EditHandle, EditHandles} from "./edit-handles.js";
 import {CopyLink} from "./link/link.js";
+import type {Subscriber} from "./link/subscribers.js";
 import {UnreportedRejections} from "./rejections.js";
 import {SnapshotListeners} from "./snapshots.js";
 import type {Committed, CopyState, Outcome} from "./state/copy-state.js";
@@ -31,7 +31,7 @@ const NO_REFUSED_EDITS: readonly RefusedEdit[] = [];
 const MAX_INPUT_ROUNDS = 3;
 
 /** The life of one copy, from `open` until `close` or a permanent error. `StoredSession` adds a store. */
-export class CopySession {
+export class CopySession implements Subscriber {
   /** The ID under which the copy is open. Only the link changes it while it has the copy. */
   id = randomId();
   readonly isStored: boolean = false;
@@ -78,9 +78,12 @@ export class CopySession {
     this.status = new StatusListeners(() => this.readStatus(), report);
   }
 
-  /** Whether the program has never seen the copy. Its `open` call then reports errors as any other call would. */
   get isNew(): boolean {
     return this.state.cursor === undefined && !this.isStored;
+  }
+
+  get isOpen(): boolean {
+    return this.outbox.isOpen;
   }
 
   get refusedEdits(): readonly RefusedEdit[] {
@@ -179,7 +182,6 @@ export class CopySession {
   prepareOpening?(signal: AbortSignal): Promise<void>;
   /** Runs once the outbox has made a request. The request is dropped if this resolves to false. */
   prepareRequest?(): Promise<boolean>;
-  /** Runs after each failed connection. */
   noteOutage?(): void;
 
   noteDisconnected(): void {
@@ -362,9 +364,7 @@ export class CopySession {
 
   /** Gives up after a period in which no earlier edit was decided. The timer also keeps the process alive. */
   protected async withPatience(step: Promise<void>, signal: AbortSignal|undefined): Promise<void> {
-    const {patienceMs, timeoutMs} = this.api.transport;
-    // A client that never retries still waits for one attempt.
-    const limitMs = patienceMs || timeoutMs;
+    const limitMs = this.link.patienceMs;
     const scope = new Scope(signal, this.running.signal);
     const {pending, newest} = this.state;
     let oldest = pending[0];
@@ -375,9 +375,7 @@ export class CopySession {
         cancel = after(limitMs, giveUp);
         return;
       }
-      const message = `${this.label} was not synchronized within ${limitMs} ms; ${this.link.advice}`;
-      const {obstacle, lastError} = this.link;
-      scope.abort(isRefusal(obstacle) ? obstacle : new UnreachableError(message, pending.length > 0, lastError));
+      scope.abort(this.link.errorAfterWaiting(this.label, pending.length > 0));
     };
     let cancel = after(limitMs, giveUp);
     try {

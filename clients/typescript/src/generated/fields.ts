@@ -25,6 +25,7 @@ export const MARKERS = {
   "GET ~/conflicts/{conflict}": "conflicts",
   "POST ~/conflicts/{conflict}/settle": "keys",
   "POST ~/copies/close": "closed",
+  "POST ~/copies/collect": "collecting",
   "POST ~/copies/confirm": "confirmed",
   "POST ~/copies/open": "opened",
   "POST ~/copies/unwatch": "watching",
@@ -121,6 +122,7 @@ export const OPAQUE_FIELDS: ReadonlySet<string> = new Set([
   "stored",
   "task",
   "value",
+  "where",
   "written",
 ]);
 

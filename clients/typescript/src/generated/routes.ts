@@ -234,6 +234,18 @@ export interface Routes {
     body: {agentId?: string; copies: ReadonlyArray<string>; suspendOn?: string};
     response: {closed: boolean};
   };
+  "POST ~/copies/collect": {
+    body: {
+      copyId: string;
+      cursor?: string;
+      fields?: ReadonlyArray<string>;
+      prefix?: string;
+      source?: "state" | "questions";
+      stream: string;
+      where?: Record<string, unknown>;
+    };
+    response: {collecting: boolean};
+  };
   "POST ~/copies/confirm": {
     body: {copies: ReadonlyArray<string>; requestId: string; stream: string};
     response: {confirmed: boolean};
@@ -621,9 +633,11 @@ export interface Routes {
       author?: string;
       dryRun?: boolean;
       keys?: ReadonlyArray<string>;
+      last?: boolean;
       partial?: boolean;
       revision?: number | string;
       since?: number | string;
+      stateKey?: string;
     };
     response: Responses.RewindReport;
   };

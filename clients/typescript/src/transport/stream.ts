@@ -45,8 +45,13 @@ export async function*
 
 /** The caller states the type, because the OpenAPI description does not cover events. */
 export function decodeEvent<T>(data: string, exactFloats: boolean): T {
+  return fromWire(parseEvent(data, exactFloats));
+}
+
+/** Like {@link decodeEvent}, but keeps the names of all fields. */
+export function parseEvent<T>(data: string, exactFloats: boolean): T {
   try {
-    return fromWire(parse(data, exactFloats));
+    return parse(data, exactFloats) as unknown as T;
   } catch (cause) {
     throw new Fault(new Error("an event is not valid JSON", {cause}));
   }

@@ -1,18 +1,19 @@
 import {onAbort} from "../../abort.js";
 import type {Api} from "../../api.js";
+import type {RowsUpdate} from "../../collection/messages.js";
 import {errorFor, hasCode, HubError, MoaiFlowError} from "../../errors.js";
 import type {Endpoint} from "../../transport/endpoint.js";
 import type {ServerEvent} from "../../transport/events.js";
 import {Fault} from "../../transport/fault.js";
-import {decodeEvent, readEvents} from "../../transport/stream.js";
+import {decodeEvent, parseEvent, readEvents} from "../../transport/stream.js";
 import {describe, Request} from "../../transport/transport.js";
-import type {CopySession} from "../session.js";
 import type {Update} from "../state/messages.js";
 import {PatchMismatch} from "../state/patch.js";
 import {BufferingProbe} from "./buffering-probe.js";
 import {RequestLoop} from "./request-loop.js";
 import {Handover, Reconnect} from "./reconnect.js";
 import {Role, SharedStream, StreamReader} from "./shared-stream.js";
+import type {Subscribers} from "./subscribers.js";
 import {TabMembership} from "./tab-membership.js";
 
 // The range of the hub's `heartbeat_ms`.
@@ -29,6 +30,7 @@ interface EventData extends Update {
   copies: string[];
   requestId: string;
   reason: string;
+  detail: string;
   replaced?: boolean;
 }
 
@@ -44,13 +46,13 @@ export class Connection {
 
   /** @param noteObstacle Takes the value of `CopyLink.obstacle`. */
   constructor(
-      private readonly api: Api, private readonly endpoint: Endpoint,
-      private readonly sessions: ReadonlyMap<string, CopySession>,
+      private readonly api: Api, private readonly endpoint: Endpoint, private readonly subscribers: Subscribers,
       private readonly noteObstacle: (error: Error|undefined) => void) {
     this.timeoutMs = Math.max(api.transport.timeoutMs, 3 * MIN_HEARTBEAT_MS);
     this.membership = new TabMembership(api, endpoint, this.running);
-    this.requests = new RequestLoop(api, endpoint, sessions, this.running, noteObstacle);
-    for (const session of sessions.values()) this.requests.open(session);
+    this.requests = new RequestLoop(api, endpoint, subscribers, this.running, noteObstacle);
+    for (const session of subscribers.copies.values()) this.requests.open(session);
+    for (const collection of subscribers.collections.values()) this.requests.openCollection(collection);
   }
 
   /** What the user should check if the copies make no progress. `previous` is the advice for the last connection. */
@@ -71,7 +73,7 @@ export class Connection {
         this.requests.start(stream);
       },
       onEvent: (event, role) => this.receive(event, role),
-      hasCopies: () => this.sessions.size > 0 || this.hasLeftCopies,
+      hasCopies: () => !this.subscribers.isEmpty || this.hasLeftCopies,
     };
     try {
       const secret = await this.membership.join();
@@ -87,7 +89,7 @@ export class Connection {
     } finally {
       this.probe.cancel();
       this.running.abort();
-      for (const session of this.sessions.values()) session.noteDisconnected();
+      for (const subscriber of this.subscribers.all) subscriber.noteDisconnected();
     }
   }
 
@@ -125,19 +127,40 @@ export class Connection {
 
   private receive({name, data}: ServerEvent, role: Role): void {
     this.membership.checkExpiry();
+    // The keys and fields of rows are the application's, so their names must not be converted.
+    if (name === "rows") return this.updateRows(parseEvent(data, true));
     const event = decodeEvent<EventData>(data, true);
     if (name === "update") this.update(event);
+    if (name === "refused") this.refuse(event);
     if (name === "sync") this.requests.confirm(event.requestId, event.copies);
     if (name === "end") throw this.errorAtEnd(event, role);
   }
 
-  private update(update: EventData): void {
+  private notePosition(cursor: string): void {
     const {transport, swarm} = this.api;
     // A single hub sends no Moai-Cursor header, and needs none.
-    if (transport.positions.cursor(swarm)) transport.positions.note(swarm, update.cursor);
+    if (transport.positions.cursor(swarm)) transport.positions.note(swarm, cursor);
+  }
+
+  private updateRows(update: RowsUpdate&{copies: string[]}): void {
+    this.notePosition(update.cursor);
+    for (const id of update.copies) {
+      if (this.subscribers.collections.get(id)?.receive(update)) this.hasOpenedCopies = true;
+    }
+  }
+
+  private refuse({copies, detail}: EventData): void {
+    const problem = {type: "about:blank", title: "Unprocessable Content", status: 422, code: "invalid", detail} as
+        const;
+    const request = describe(this.endpoint, this.requestFor(this.requests.stream));
+    for (const id of copies) this.subscribers.get(id)?.stop(errorFor(problem, request));
+  }
+
+  private update(update: EventData): void {
+    this.notePosition(update.cursor);
     let mismatch: PatchMismatch|undefined;
     for (const id of update.copies) {
-      const session = this.sessions.get(id);
+      const session = this.subscribers.copies.get(id);
       // On a shared stream, a stored ID can still be open for the tab that had it before.
       if (!session || (session.isStored && !session.outbox.isOpen && !update.opened)) continue;
       try {

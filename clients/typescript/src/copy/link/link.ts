@@ -1,5 +1,6 @@
 import type {Api} from "../../api.js";
-import {HubError, isTokenProblem, mayRecover} from "../../errors.js";
+import type {CollectionSession} from "../../collection/session.js";
+import {HubError, isTokenProblem, mayRecover, UnreachableError} from "../../errors.js";
 import {runAsSharedWork} from "../../lock-scope.js";
 import {Backoff} from "../../transport/backoff.js";
 import type {Endpoint} from "../../transport/endpoint.js";
@@ -10,14 +11,18 @@ import type {CopySession} from "../session.js";
 import {Connection} from "./connection.js";
 import {Departures} from "./departures.js";
 import {Handover, Reconnect} from "./reconnect.js";
+import {Subscribers} from "./subscribers.js";
 
 const links = new WeakMap<Transport, Map<string|undefined, CopyLink>>();
 
-/** Keeps all copies of one client and swarm connected, across lost streams and hubs. It lets the process exit. */
+/**
+ * Keeps all copies and collections of one client and swarm connected, across lost streams and hubs. It lets the process
+ * exit.
+ */
 export class CopyLink {
   /** Set while the client has no valid token, or while a browser's requests get no response despite an open stream. */
   obstacle: Error|undefined;
-  private readonly sessions = new Map<string, CopySession>();
+  private readonly subscribers = new Subscribers();
   private readonly departures: Departures;
   private connection: Connection|undefined;
   /** Why the latest connection failed, until the next one works. */
@@ -36,34 +41,55 @@ export class CopyLink {
     this.departures = new Departures(api);
   }
 
-  get lastError(): unknown {
-    return this.connection?.requests.lastError ?? this.outage?.error;
+  /** How long a call waits without progress. A client that never retries still waits for one attempt. */
+  get patienceMs(): number {
+    return this.api.transport.patienceMs || this.api.transport.timeoutMs;
   }
 
-  /** What the user should check if the copies make no progress. */
-  get advice(): string {
-    const previous = this.outage?.advice;
-    return (this.connection ? this.connection.advise(previous) : previous) ?? "check that the hub is running";
+  /** The error of a call that has run out of patience. `label` names its copy or collection. */
+  errorAfterWaiting(label: string, hasPendingEdits: boolean): Error {
+    const {connection, obstacle, outage} = this;
+    if (isRefusal(obstacle)) return obstacle;
+    const advice = (connection ? connection.advise(outage?.advice) : outage?.advice) ?? "check that the hub is running";
+    const message = `${label} was not synchronized within ${this.patienceMs} ms; ${advice}`;
+    return new UnreachableError(message, hasPendingEdits, connection?.requests.lastError ?? outage?.error);
   }
 
   add(session: CopySession): void {
-    this.sessions.set(session.id, session);
+    this.subscribers.copies.set(session.id, session);
     this.connection?.requests.open(session);
     if (!this.isRunning) void runAsSharedWork(() => this.run());
   }
 
   /** Resolves once the hub has been told, or a brief attempt has failed. */
   async remove(session: CopySession): Promise<void> {
-    if (!this.sessions.delete(session.id)) return;
+    if (!this.subscribers.copies.delete(session.id)) return;
     await this.depart(session);
-    if (this.sessions.size > 0) return;
-    this.connection?.end(new Reconnect("it has no copies"));
-    this.pause?.abort();
+    this.endIfUnused();
+  }
+
+  addCollection(collection: CollectionSession): void {
+    this.subscribers.collections.set(collection.id, collection);
+    this.connection?.requests.openCollection(collection);
+    if (!this.isRunning) void runAsSharedWork(() => this.run());
+  }
+
+  /** Resolves like `remove`. */
+  async removeCollection(collection: CollectionSession): Promise<void> {
+    if (!this.subscribers.collections.delete(collection.id)) return;
+    const {connection} = this;
+    const opening = connection?.requests.forgetCollection(collection);
+    if (connection && opening) {
+      const isGone = await this.departures.add({stream: connection.requests.stream}, collection.id, opening);
+      // The collection would count toward the stream's limit for as long as the stream lasts.
+      if (!isGone) connection.endForAllTabs(new Handover("the hub has not closed a collection"));
+    }
+    this.endIfUnused();
   }
 
   /** Suspends a stored copy's ID, and opens the copy under the next. */
   changeId(session: CopySession, id: string): void {
-    if (!this.sessions.delete(session.id)) return;
+    if (!this.subscribers.copies.delete(session.id)) return;
     void this.api.transport.track(this.depart(session));
     session.id = id;
     session.outbox.isOpen = false;
@@ -75,10 +101,16 @@ export class CopyLink {
     this.connection?.requests.wake(session);
   }
 
-  /** Like `wake`, but also ends the pause before a retry, because the program is waiting. */
-  hurry(session: CopySession): void {
-    this.wake(session);
+  /** Ends the pause before a retry, because the program is waiting. It also wakes the copy. */
+  hurry(session?: CopySession): void {
+    if (session) this.wake(session);
     this.connection?.requests.hurry();
+    this.pause?.abort();
+  }
+
+  private endIfUnused(): void {
+    if (!this.subscribers.isEmpty) return;
+    this.connection?.end(new Reconnect("it has no copies"));
     this.pause?.abort();
   }
 
@@ -108,11 +140,11 @@ export class CopyLink {
     const {transport} = this.api;
     this.isRunning = true;
     let backoff: Backoff|undefined;
-    while (this.sessions.size > 0) {
+    while (!this.subscribers.isEmpty) {
       const {endpoint} = transport;
       let connection: Connection|undefined;
       try {
-        connection = new Connection(this.api, endpoint, this.sessions, error => this.noteObstacle(error));
+        connection = new Connection(this.api, endpoint, this.subscribers, error => this.noteObstacle(error));
         this.connection = connection;
         await connection.run();
       } catch (error) {
@@ -121,7 +153,7 @@ export class CopyLink {
         // A hub that opens copies, and then makes the client reconnect at once, must not cause a busy loop.
         if (connection?.hasOpenedCopies && !(error instanceof Reconnect)) backoff = undefined;
         const fault = this.diagnose(error, endpoint);
-        if (!fault || this.sessions.size === 0) continue;
+        if (!fault || this.subscribers.isEmpty) continue;
         if (!backoff || backoff.signal.aborted) {
           this.pause = new AbortController();
           backoff = new Backoff(Infinity, this.pause.signal, {isBackground: true});
@@ -140,13 +172,13 @@ export class CopyLink {
     // The status must not change with each retry.
     if (summaryOf(error) === summaryOf(this.obstacle)) return;
     this.obstacle = error;
-    for (const session of this.sessions.values()) session.publishStatus();
+    for (const session of this.subscribers.all) session.publishStatus();
   }
 
   /** Stops the copies that a retry cannot help. Returns the fault if the others should reconnect. */
   private diagnose(error: unknown, endpoint: Endpoint): Fault|undefined {
     const {transport} = this.api;
-    const sessions = [...this.sessions.values()];
+    const sessions = this.subscribers.all;
     if (error instanceof Reconnect || error instanceof Handover) return new Fault(error);
     const fault = error instanceof HubError && mayRecover(error) ? new Fault(error) : error;
     if (!(fault instanceof Fault)) {

@@ -1,8 +1,10 @@
 import {after, onAbort, Scope} from "../../abort.js";
 import type {Api} from "../../api.js";
-import {hasCode, HubError, isTokenProblem, mayRecover, NotTheHubError} from "../../errors.js";
+import type {CollectionSession} from "../../collection/session.js";
+import {hasCode, HubError, isTokenProblem, mayRecover, MoaiFlowError, NotTheHubError} from "../../errors.js";
 import type {Problem} from "../../generated/responses.js";
 import type {Routes} from "../../generated/routes.js";
+import {stringify} from "../../json.js";
 import {Backoff} from "../../transport/backoff.js";
 import type {Endpoint} from "../../transport/endpoint.js";
 import {Fault} from "../../transport/fault.js";
@@ -13,6 +15,7 @@ import type {EditRequest} from "../state/messages.js";
 import {SyncRequests} from "../state/sync-requests.js";
 import {Reconnect} from "./reconnect.js";
 import {watchForStall} from "./stall-probe.js";
+import type {Subscriber, Subscribers} from "./subscribers.js";
 
 const MAX_COPIES_PER_OPENING = 1000;
 // The requests must not queue behind the program's own.
@@ -28,9 +31,10 @@ export class RequestLoop {
   /** The stream's ID, which is empty until the stream is ready. */
   stream = "";
   private readonly unopened = new Set<CopySession>();
+  private readonly unopenedCollections = new Set<CollectionSession>();
   /** The copies of a refused opening. They open one at a time, so that only the faulty ones fail. */
   private readonly suspects = new WeakSet<CopySession>();
-  private readonly openings = new WeakMap<CopySession, Promise<unknown>>();
+  private readonly openings = new WeakMap<Subscriber, Promise<unknown>>();
   /** The copies that may have something to send, in the order of their turns. */
   private readonly due = new Set<CopySession>();
   private readonly syncs: SyncRequests;
@@ -41,10 +45,10 @@ export class RequestLoop {
 
   /** @param running Aborted when the stream ends. The loop aborts it to end the stream. */
   constructor(
-      private readonly api: Api, private readonly endpoint: Endpoint,
-      private readonly sessions: ReadonlyMap<string, CopySession>, private readonly running: AbortController,
-      private readonly noteObstacle: (error: Error|undefined) => void) {
-    this.syncs = new SyncRequests(id => sessions.get(id)?.outbox.isOpen ? sessions.get(id)?.state : undefined);
+      private readonly api: Api, private readonly endpoint: Endpoint, private readonly subscribers: Subscribers,
+      private readonly running: AbortController, private readonly noteObstacle: (error: Error|undefined) => void) {
+    const {copies} = subscribers;
+    this.syncs = new SyncRequests(id => copies.get(id)?.isOpen ? copies.get(id)?.state : undefined);
     onAbort(running.signal, () => this.endIdling?.());
   }
 
@@ -72,6 +76,17 @@ export class RequestLoop {
     return opening;
   }
 
+  openCollection(collection: CollectionSession): void {
+    this.unopenedCollections.add(collection);
+    this.endIdling?.();
+  }
+
+  /** Like `forget`. */
+  forgetCollection(collection: CollectionSession): Promise<unknown>|undefined {
+    this.unopenedCollections.delete(collection);
+    return this.openings.get(collection);
+  }
+
   wake(session: CopySession): void {
     this.due.add(session);
     this.endIdling?.();
@@ -90,7 +105,7 @@ export class RequestLoop {
   private async run(): Promise<void> {
     while (!this.running.signal.aborted) {
       try {
-        const request = this.sendOpening() ?? this.sendConfirmation() ?? this.sendForNextCopy();
+        const request = this.sendOpening() ?? this.sendQuery() ?? this.sendConfirmation() ?? this.sendForNextCopy();
         await (request ?? new Promise<void>(resolve => this.endIdling = resolve));
         if (!request) continue;
         this.lastError = undefined;
@@ -159,12 +174,36 @@ export class RequestLoop {
     this.expectOpenings(ids);
   }
 
+  private sendQuery(): Promise<void>|undefined {
+    const [first] = this.unopenedCollections;
+    return first && this.collect(first);
+  }
+
+  private async collect(collection: CollectionSession): Promise<void> {
+    const {id, query, table} = collection;
+    // The names in `where` are the application's, so the body must not be converted.
+    const body = stringify({...query, stream: this.stream, copy_id: id, cursor: table.cursor});
+    const request = this.api.untypedRequest("POST ~/copies/collect", {}, DELIVERY);
+    const sent = this.send({...request, body, marker: "collecting"});
+    this.openings.set(collection, sent);
+    try {
+      await sent;
+    } catch (error) {
+      if (isTransient(error) || this.running.signal.aborted) throw error;
+      this.openings.delete(collection);
+      const message = `the hub at ${this.endpoint.url} is too old for collections; upgrade the hub`;
+      return collection.stop(hasCode(error, "not_found") ? new MoaiFlowError(message, {cause: error}) : error);
+    }
+    this.unopenedCollections.delete(collection);
+    this.expectOpenings([id]);
+  }
+
   private expectOpenings(ids: string[]): void {
     const {timeoutMs} = this.api.transport;
     const unsubscribe =
         onAbort(this.running.signal, after(timeoutMs, () => {
                   unsubscribe();
-                  if (ids.every(id => this.sessions.get(id)?.outbox.isOpen ?? true)) return;
+                  if (ids.every(id => this.subscribers.get(id)?.isOpen ?? true)) return;
                   this.running.abort(new Fault(new Error(`the hub did not open a copy within ${timeoutMs} ms`)));
                 }, DELIVERY));
   }
@@ -241,7 +280,7 @@ export class RequestLoop {
 
   /** A closed copy's ID can already belong to the next copy of its store. */
   private has(session: CopySession): boolean {
-    return this.sessions.get(session.id) === session;
+    return this.subscribers.copies.get(session.id) === session;
   }
 
   private post({id, agentId}: CopySession, request: EditRequest): Promise<{accepted: number, cursor: string}> {

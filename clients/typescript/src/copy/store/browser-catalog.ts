@@ -2,7 +2,7 @@ import {waitAtMost} from "../../abort.js";
 import {entriesIn, forgetInTab, LogEntry, recordsOf} from "./browser-log.js";
 import type {LogData, StoreCatalog, StoreClaim} from "./catalog.js";
 import {Database, DatabaseMissing, NAME_PREFIX, resultOf, Tables} from "./database.js";
-import type {StoreOwner} from "./format.js";
+import type {AnyOwner} from "./format.js";
 import {isPresent} from "./presence.js";
 
 /** A frozen tab can delay the deletion of a database, which is already empty by then. */
@@ -21,8 +21,8 @@ export class BrowserCatalog implements StoreCatalog {
     return store.startsWith(this.prefix);
   }
 
-  ownerOf(store: string): Promise<StoreOwner|undefined> {
-    return transactIfExists(store, ({owner}) => resultOf<StoreOwner|undefined>(owner.get(0)));
+  ownerOf(store: string): Promise<AnyOwner|undefined> {
+    return transactIfExists(store, ({owner}) => resultOf<AnyOwner|undefined>(owner.get(0)));
   }
 
   /** Tabs share a store, so a claim cannot keep them out. The removal checks that none has come. */

@@ -2,7 +2,7 @@
 
 import {randomId} from "../../platform/random.js";
 import {Database, NAME_PREFIX, resultOf, Tables} from "./database.js";
-import {checkOwner, StoreOwner} from "./format.js";
+import {AnyOwner, checkOwner} from "./format.js";
 import {EncodedRecord, LogAdopted, OpenedLog, Orphan, StoreLog} from "./log.js";
 import {announce, isPresent} from "./presence.js";
 
@@ -20,7 +20,7 @@ const entryIn = ({logs}: Tables, id: string) => resultOf<LogEntry|undefined>(log
 const newestFirst = (first: LogEntry, second: LogEntry) => second.savedAt - first.savedAt;
 
 /** Continues an orphan. If there is none, it starts a log from the confirmed value of an open tab. */
-export async function openBrowserLog(store: string, owner: StoreOwner): Promise<OpenedLog> {
+export async function openBrowserLog(store: string, owner: AnyOwner): Promise<OpenedLog> {
   const log = await BrowserLog.create(store, owner);
   try {
     await log.bind();
@@ -39,13 +39,13 @@ class BrowserLog implements StoreLog {
   private id = randomId();
   private exists = false;
 
-  static async create(store: string, owner: StoreOwner): Promise<BrowserLog> {
+  static async create(store: string, owner: AnyOwner): Promise<BrowserLog> {
     const writer = randomId();
     return new BrowserLog(store, owner, writer, await announce(writer));
   }
 
   private constructor(
-      private readonly store: string, private readonly owner: StoreOwner, private readonly writer: string,
+      private readonly store: string, private readonly owner: AnyOwner, private readonly writer: string,
       private readonly leave: () => void) {
     this.database = new Database(store);
     this.label = this.database.label;
@@ -139,9 +139,9 @@ class BrowserLog implements StoreLog {
   }
 
   private async bindIn({owner}: Tables): Promise<void> {
-    const stored = await resultOf<StoreOwner|undefined>(owner.get(0));
-    if (stored) return checkOwner(this.label, stored, this.owner);
-    owner.put(this.owner, 0);
+    const stored = await resultOf<AnyOwner|undefined>(owner.get(0));
+    if (stored) checkOwner(this.label, stored, this.owner);
+    if (!stored || stored.kind === "collection") owner.put(this.owner, 0);
   }
 
   private async isWriter(tables: Tables): Promise<boolean> {

@@ -1,4 +1,4 @@
-import type {StoreOwner} from "./format.js";
+import type {AnyOwner} from "./format.js";
 import type {OpenedLog} from "./log.js";
 
 /** The stores in a folder, or those in a browser whose names have a prefix. It uses the names of `canonicalName`. */
@@ -7,7 +7,7 @@ export interface StoreCatalog {
   /** Whether a store with this name would be listed. */
   covers(store: string): boolean;
   /** Takes no lock. Returns undefined if the store does not exist, and throws if its owner cannot be read. */
-  ownerOf(store: string): Promise<StoreOwner|undefined>;
+  ownerOf(store: string): Promise<AnyOwner|undefined>;
   /** Returns undefined if a copy has the store. */
   claim(store: string): Promise<{claim: StoreClaim, logs: LogData[]}|undefined>;
 }

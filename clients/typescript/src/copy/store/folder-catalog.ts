@@ -4,14 +4,22 @@ import {StoreError} from "../../errors.js";
 import {nodeModule} from "../../platform/node-modules.js";
 import type {LogData, StoreCatalog, StoreClaim} from "./catalog.js";
 import {lockFolder} from "./folder-lock.js";
-import {FILE_NAME, readLogFile, syncFolder, unlessAbsent} from "./folder-log.js";
-import type {StoreOwner} from "./format.js";
+import {COLLECTION_FILE_NAME, FILE_NAME, readLogFile, syncFolder, unlessAbsent} from "./folder-log.js";
+import type {AnyOwner} from "./format.js";
 import {ownerIn} from "./reading.js";
 
 /** Ends the search of a wrong folder, such as the root. */
 const MAX_FOLDERS = 100_000;
 /** The files that a log writes beside its own. */
-const SIDE_FILE = /^typescript\.store\.(new|damaged-[0-9a-f]{16})$/;
+const SIDE_FILE = /^typescript\.(store|collection)\.(new|damaged-[0-9a-f]{16})$/;
+const LOG_FILES = [FILE_NAME, COLLECTION_FILE_NAME];
+/** Any agent may remove the damaged store of a collection. */
+const UNKNOWN_COLLECTION: AnyOwner = {
+  swarm: undefined,
+  agent: "",
+  key: "",
+  kind: "collection"
+};
 
 const files = () => nodeModule("node:fs/promises");
 const pathIn = (folder: string, name: string) => nodeModule("node:path").join(folder, name);
@@ -26,7 +34,7 @@ export class FolderCatalog implements StoreCatalog {
     for (const folder of folders) {
       for (const entry of await this.entriesOf(folder)) {
         if (entry.isDirectory()) folders.push(pathIn(folder, entry.name));
-        if (entry.isFile() && entry.name === FILE_NAME) stores.push(folder);
+        if (entry.isFile() && LOG_FILES.includes(entry.name)) stores.push(folder);
       }
       if (folders.length > MAX_FOLDERS) throw new Error(`it has more than ${MAX_FOLDERS} folders`);
     }
@@ -38,9 +46,9 @@ export class FolderCatalog implements StoreCatalog {
     return pathIn(store, sep).startsWith(pathIn(this.root, sep));
   }
 
-  async ownerOf(store: string): Promise<StoreOwner|undefined> {
+  async ownerOf(store: string): Promise<AnyOwner|undefined> {
     const {records, isDamaged} = await readLogFile(store);
-    if (records.length === 0 && !isDamaged) return undefined;
+    if (records.length === 0 && !isDamaged) return collectionIn(store);
     const owner = ownerIn(records);
     if (owner) return owner;
     throw new StoreError("damaged", `cannot tell whose store is in ${store}; open its copy, or remove the folder`);
@@ -68,13 +76,18 @@ export class FolderCatalog implements StoreCatalog {
   }
 }
 
+async function collectionIn(store: string): Promise<AnyOwner|undefined> {
+  const {records, isDamaged} = await readLogFile(store, COLLECTION_FILE_NAME);
+  return records.length === 0 && !isDamaged ? undefined : ownerIn(records) ?? UNKNOWN_COLLECTION;
+}
+
 /** Removes the log last, so that the next call finds a store whose removal was interrupted. */
 async function remove(store: string): Promise<"removed"> {
   const entries = await files().readdir(store, {withFileTypes: true});
   for (const {name} of entries.filter(entry => entry.isFile() && SIDE_FILE.test(entry.name))) {
     await files().unlink(pathIn(store, name));
   }
-  await unlessAbsent(files().unlink(pathIn(store, FILE_NAME)));
+  for (const name of LOG_FILES) await unlessAbsent(files().unlink(pathIn(store, name)));
   await syncFolder(store);
   // The folder stays if it has other files, or is a mount point.
   await Promise.allSettled([files().rmdir(store)]);

@@ -6,28 +6,35 @@ import {StoreError} from "../../errors.js";
 import {nodeModule} from "../../platform/node-modules.js";
 import {randomId} from "../../platform/random.js";
 import {lockFolder, Unlock} from "./folder-lock.js";
+import {AnyOwner, otherKind} from "./format.js";
 import type {EncodedRecord, OpenedLog, StoreLog} from "./log.js";
 
 export const FILE_NAME = "typescript.store";
+/** The name shows that even an unreadable file has no edits. */
+export const COLLECTION_FILE_NAME = "typescript.collection";
 const CHECKSUM_LENGTH = 16;
 
 const files = () => nodeModule("node:fs/promises");
 
-export async function openFolderLog(given: string): Promise<OpenedLog> {
+export async function openFolderLog(given: string, owner: AnyOwner): Promise<OpenedLog> {
+  const [name, otherName] =
+      owner.kind === "collection" ? [COLLECTION_FILE_NAME, FILE_NAME] : [FILE_NAME, COLLECTION_FILE_NAME];
   const folder = await createFolder(nodeModule("node:path").resolve(given));
   const unlock = await lockFolder(folder);
   if (!unlock) throw inUse(folder);
-  const log = new FolderLog(folder, unlock);
+  const log = new FolderLog(folder, name, unlock);
   try {
-    return {log, ...await readLogFile(folder)};
+    const other = await unlessAbsent(files().stat(nodeModule("node:path").join(folder, otherName), {bigint: true}));
+    if (other) throw otherKind(log.label, owner);
+    return {log, ...await readLogFile(folder, name)};
   } catch (error) {
     await log.close();
     throw error;
   }
 }
 
-export async function readLogFile(folder: string): Promise<{records: string[], isDamaged: boolean}> {
-  const text = await unlessAbsent(files().readFile(nodeModule("node:path").join(folder, FILE_NAME), "utf8"));
+export async function readLogFile(folder: string, name = FILE_NAME): Promise<{records: string[], isDamaged: boolean}> {
+  const text = await unlessAbsent(files().readFile(nodeModule("node:path").join(folder, name), "utf8"));
   if (text === undefined) return {records: [], isDamaged: false};
   const lines = text.split("\n");
   const torn = lines.pop() as string;
@@ -43,9 +50,9 @@ class FolderLog implements StoreLog {
   /** The file that this log has written. */
   private file: {handle: FileHandle, inode: bigint}|undefined;
 
-  constructor(private readonly folder: string, private readonly unlock: Unlock) {
+  constructor(private readonly folder: string, private readonly name: string, private readonly unlock: Unlock) {
     this.label = `the store in ${folder}`;
-    this.path = nodeModule("node:path").join(folder, FILE_NAME);
+    this.path = nodeModule("node:path").join(folder, name);
   }
 
   async write({index, json}: EncodedRecord): Promise<void> {
@@ -63,7 +70,7 @@ class FolderLog implements StoreLog {
     } else {
       await files().copyFile(this.path, aside);
       await sync(aside, "r+");
-      await this.replace((await readLogFile(this.folder)).records.slice(0, keptCount));
+      await this.replace((await readLogFile(this.folder, this.name)).records.slice(0, keptCount));
     }
     return aside;
   }
@@ -99,7 +106,8 @@ class FolderLog implements StoreLog {
 }
 
 function inUse(folder: string): StoreError {
-  return new StoreError("locked", `the store in ${folder} is in use; close the other copy, or use another folder`);
+  return new StoreError(
+      "locked", `the store in ${folder} is in use; close the other copy or collection, or use another folder`);
 }
 
 function checksumOf(json: string): string {

@@ -32,6 +32,13 @@ export interface StoreOwner {
   kind: CopyKind;
 }
 
+/** `key` is the prefix. `agent` is empty if the collection was opened without one. */
+export interface CollectionOwner extends Omit<StoreOwner, "kind"> {
+  kind: "collection";
+}
+
+export type AnyOwner = StoreOwner|CollectionOwner;
+
 /** The ID of an earlier opening, and the number of its last edit. */
 export interface EarlierId {
   id: string;
@@ -78,11 +85,22 @@ export interface StoreRecord extends Progress {
   discarded?: string[];
 }
 
-/** @param label Names the store. */
-export function checkOwner(label: string, stored: StoreOwner, expected: StoreOwner): void {
+/**
+ * Any collection may take the store of another, which is only a cache.
+ * @param label Names the store.
+ */
+export function checkOwner(label: string, stored: AnyOwner, expected: AnyOwner): void {
+  if (stored.kind === "collection" && expected.kind === "collection") return;
+  if (stored.kind === "collection" || expected.kind === "collection") throw otherKind(label, expected);
   if ((["swarm", "agent", "key", "kind"] as const).every(field => stored[field] === expected[field])) return;
   const owner = `the ${stored.kind} "${stored.key}" of the agent "${stored.agent}" in the swarm "${stored.swarm}"`;
   throw new StoreError("other_copy", `${label} belongs to ${owner}; give each copy its own store`);
+}
+
+/** A copy has found the store of a collection, or the reverse. */
+export function otherKind(label: string, {kind}: AnyOwner): StoreError {
+  const [found, wanted] = kind === "collection" ? ["copy", "collection"] : ["collection", "copy"];
+  return new StoreError("other_copy", `${label} belongs to a ${found}; give the ${wanted} its own store`);
 }
 
 export function newerVersion(label: string): StoreError {

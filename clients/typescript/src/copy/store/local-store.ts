@@ -1,6 +1,23 @@
 import {abortable, sleep} from "../../abort.js";
+import type {Api} from "../../api.js";
 import {isNode, nodeModule} from "../../platform/node-modules.js";
-import type {StoredSession} from "./stored-session.js";
+import type {AnyOwner} from "./format.js";
+
+/** A copy or a collection that has a store. */
+export interface StoreUser {
+  readonly owner: AnyOwner;
+  /** Whether it is neither closing nor stopped. */
+  readonly isActive: boolean;
+  /** Whether it will release its store without a further call of the program. */
+  readonly isLeaving: boolean;
+  /** Resolves once it has stopped, and has released its store. */
+  readonly gone: Promise<unknown>;
+  belongsTo(api: Api): boolean;
+  connectAfter?(predecessors: readonly StoreUser[]): void;
+  /** Makes a leaving user release its store soon. */
+  handOver(): Promise<void>;
+  close(): Promise<void>;
+}
 
 const stores = new Map<string, LocalStore>();
 
@@ -10,7 +27,7 @@ const stores = new Map<string, LocalStore>();
  */
 export class LocalStore {
   /** Each copy stays until it has released the store, and has left the hub. */
-  readonly sessions = new Set<StoredSession>();
+  readonly sessions = new Set<StoreUser>();
   private turns = 0;
   private lastTurn: Promise<unknown> = Promise.resolve();
 
@@ -57,23 +74,23 @@ export class LocalStore {
   private constructor(readonly name: string) {}
 
   /** The copies that will release the store without a further call of the program. */
-  get leaving(): StoredSession[] {
+  get leaving(): StoreUser[] {
     return [...this.sessions].filter(session => session.isLeaving);
   }
 
   /** The leaving copies that no longer take edits. */
-  get closing(): StoredSession[] {
-    return [...this.sessions].filter(session => !session.acceptsEdits);
+  get closing(): StoreUser[] {
+    return [...this.sessions].filter(session => !session.isActive);
   }
 
   /** A copy that has the store, and is not closing. */
-  get holder(): StoredSession|undefined {
-    return [...this.sessions].find(session => session.acceptsEdits);
+  get holder(): StoreUser|undefined {
+    return [...this.sessions].find(session => session.isActive);
   }
 
   /** Call it before you open the copy. */
-  add(session: StoredSession): void {
-    session.connectAfter(this.leaving);
+  add(session: StoreUser): void {
+    session.connectAfter?.(this.leaving);
     this.sessions.add(session);
     void session.gone.then(() => {
       this.sessions.delete(session);

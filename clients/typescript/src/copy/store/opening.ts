@@ -7,7 +7,7 @@ import {isNode} from "../../platform/node-modules.js";
 import {rulesOf} from "../state/operations.js";
 import {openBrowserLog} from "./browser-log.js";
 import {openFolderLog} from "./folder-log.js";
-import type {StoreOwner} from "./format.js";
+import type {AnyOwner, StoreOwner} from "./format.js";
 import {canonicalName, LocalStore} from "./local-store.js";
 import type {OpenedLog} from "./log.js";
 import {readContents} from "./reading.js";
@@ -24,14 +24,12 @@ export interface Storing {
 export async function openStoredSession(
     api: Api, owner: StoreOwner, {store, initial, create}: Storing,
     signal: AbortSignal|undefined): Promise<StoredSession> {
-  if (typeof store !== "string" || store === "") throw new TypeError("the store must be a string that is not empty");
   const rules = rulesOf(owner.kind);
   const value = initial === undefined ? undefined : parse(stringify(initial), true);
   if (value !== undefined && !rules.fits(value)) {
     throw new TypeError(`the initial value of the ${owner.kind} "${owner.key}" must be ${rules.shape}`);
   }
-  return LocalStore.inTurn(canonicalName(store), signal, async local => {
-    await abortable(Promise.all(local.leaving.map(session => session.handOver())), signal);
+  return inTurnOf(store, signal, async local => {
     const session = await restoreSession(api, owner, store, value, create);
     local.add(session);
     await session.open(signal);
@@ -39,12 +37,26 @@ export async function openStoredSession(
   });
 }
 
+/** Runs `open` in the store's turn, once this program's closing copies and collections have released the store. */
+export function inTurnOf<T>(
+    store: string, signal: AbortSignal|undefined, open: (local: LocalStore) => Promise<T>): Promise<T> {
+  if (typeof store !== "string" || store === "") throw new TypeError("the store must be a string that is not empty");
+  return LocalStore.inTurn(canonicalName(store), signal, async local => {
+    await abortable(Promise.all(local.leaving.map(session => session.handOver())), signal);
+    return open(local);
+  });
+}
+
+export function openLog(store: string, owner: AnyOwner): Promise<OpenedLog> {
+  return isNode() ? openFolderLog(store, owner) : openBrowserLog(store, owner);
+}
+
 /** Restores a copy from its store, without connecting it. */
 export async function restoreSession(
     api: Api, owner: StoreOwner, store: string, initial: Json|undefined, create: KeyCreation): Promise<StoredSession> {
   let opened: OpenedLog|undefined;
   try {
-    opened = await (isNode() ? openFolderLog(store) : openBrowserLog(store, owner));
+    opened = await openLog(store, owner);
     const contents = await readContents(opened, owner);
     const isBlank = contents.progress.cursor === undefined && contents.edits.size === 0;
     if (isBlank && initial !== undefined) contents.confirmed = initial;

@@ -6,9 +6,12 @@ import type {RefusedEdit} from "./format.js";
 export interface StoreSummary {
   /** Pass it as `store` to `state.copy`, with `key` and `type`. */
   readonly store: string;
-  /** It is undefined, like `type`, if the store is unreadable. The store may then be another agent's. */
+  /**
+   * The key, or the prefix of a collection. It is undefined, like `type`, if the store is unreadable. The store may then
+   * be another agent's.
+   */
   readonly key: string|undefined;
-  readonly type: CopyKind|undefined;
+  readonly type: CopyKind|"collection"|undefined;
   /** The edits whose outcome has not arrived. */
   readonly pendingEdits: number;
   /** The store keeps them until you call `copy.discardRefused`. */

@@ -38,7 +38,8 @@ export class StoreSender {
     const {summary} = finding;
     const hasWork = finding.state === "idle" && (summary.pendingEdits > 0 || summary.error);
     if (!hasWork || this.outage) return {report: reportFor(finding, this.outage)};
-    const {owner} = finding;
+    // The survey skips the stores of collections.
+    const owner = finding.owner as StoreOwner;
     try {
       const session = await restoreSession(this.survey.api, owner, local.name, undefined, this.creationOf(owner));
       session.isTemporary = true;

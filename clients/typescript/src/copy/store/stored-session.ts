@@ -9,13 +9,14 @@ import {Committed, CopyState} from "../state/copy-state.js";
 import type {CopyStatus} from "../status.js";
 import type {RefusedEdit, StoreOwner} from "./format.js";
 import {Ledger} from "./ledger.js";
+import type {StoreUser} from "./local-store.js";
 import {LogAdopted, Orphan, StoreLog} from "./log.js";
 import {Contents, readContents} from "./reading.js";
 import {Recorder} from "./recorder.js";
 import {Saver} from "./saver.js";
 
 /** How long an opening waits for a silent hub, before the program gets the stored value. */
-const OPENING_WAIT_MS = 2000;
+export const OPENING_WAIT_MS = 2000;
 /** How long a closing copy may still deliver its edits, once the next copy waits for its store. */
 const HANDOVER_WAIT_MS = 500;
 const MAX_REFUSED_EDITS = 10_000;
@@ -26,7 +27,7 @@ export type KeyCreation = (value: Json, signal: AbortSignal) => Promise<void>;
 const thisMoment = () => ({now: performance.now(), wallMs: Date.now()});
 
 /** The life of a copy that saves its state, and therefore needs no hub to open, edit or close. */
-export class StoredSession extends CopySession {
+export class StoredSession extends CopySession implements StoreUser {
   override readonly isStored = true;
   /** Resolves once the copy has stopped, has released its store, and has told the hub. */
   readonly gone: Promise<unknown>;
@@ -56,7 +57,10 @@ export class StoredSession extends CopySession {
     this.gone = this.stopped.then(() => Promise.allSettled([this.released, this.leaving, this.adopting]));
   }
 
-  /** Whether the copy will release its store without a further call of the program. */
+  get isActive(): boolean {
+    return this.acceptsEdits;
+  }
+
   get isLeaving(): boolean {
     return !this.acceptsEdits || this.isTemporary;
   }
@@ -71,7 +75,7 @@ export class StoredSession extends CopySession {
   }
 
   /** Earlier copies of the store may have this copy's ID, so the hub must suspend them before it opens this one. */
-  connectAfter(predecessors: readonly StoredSession[]): void {
+  connectAfter(predecessors: readonly StoreUser[]): void {
     this.predecessorsGone = Promise.all(predecessors.map(session => session.gone));
   }
 

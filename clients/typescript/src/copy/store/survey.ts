@@ -6,7 +6,7 @@ import {freeze} from "../values/frozen.js";
 import {BrowserCatalog} from "./browser-catalog.js";
 import type {StoreCatalog, StoreClaim} from "./catalog.js";
 import {FolderCatalog} from "./folder-catalog.js";
-import type {RefusedEdit, StoreOwner} from "./format.js";
+import type {AnyOwner, RefusedEdit, StoreOwner} from "./format.js";
 import {canonicalName, LocalStore} from "./local-store.js";
 import {replay} from "./reading.js";
 import type {StoreSummary} from "./reports.js";
@@ -18,7 +18,7 @@ const MAX_CONCURRENT_STORES = 16;
 export interface IdleStore {
   state: "idle";
   summary: StoreSummary;
-  owner: StoreOwner;
+  owner: AnyOwner;
   claim: StoreClaim;
 }
 
@@ -29,7 +29,9 @@ export class StoreSurvey {
   private readonly catalog: StoreCatalog;
 
   /** @param place A folder in Node, and a prefix of names in a browser. */
-  constructor(readonly api: Api, private readonly agent: string, private readonly place: string) {
+  constructor(
+      readonly api: Api, private readonly agent: string, private readonly place: string,
+      private readonly scope: "copies"|"all") {
     if (typeof place !== "string" || (isNode() && place === "")) {
       throw new TypeError(isNode() ? "pass the folder that contains the stores" : "the prefix must be a string");
     }
@@ -49,8 +51,9 @@ export class StoreSurvey {
     return [...new Set([...names, ...this.localNames])].sort();
   }
 
-  owns({swarm, agent}: StoreOwner): boolean {
-    return swarm === this.api.swarm && agent === this.agent;
+  owns({swarm, agent, kind}: AnyOwner): boolean {
+    if (kind !== "collection") return swarm === this.api.swarm && agent === this.agent;
+    return this.scope === "all" && (swarm ?? this.api.swarm) === this.api.swarm && (agent || this.agent) === this.agent;
   }
 
   /**
@@ -59,13 +62,15 @@ export class StoreSurvey {
    */
   async inspect(local: LocalStore): Promise<Finding|undefined> {
     const {name: store, holder} = local;
-    let owner: StoreOwner|undefined;
+    let owner: AnyOwner|undefined;
     let claimed;
     try {
       owner = holder?.owner ?? await this.catalog.ownerOf(store);
       if (!owner || !this.owns(owner)) return undefined;
       claimed = holder ? undefined : await this.catalog.claim(store);
       if (!claimed) return {state: "in_use", summary: summaryOf(store, owner)};
+      if (owner.kind === "collection")
+        return {state: "idle", summary: summaryOf(store, owner), owner, claim: claimed.claim};
       const label = `the store "${store}"`;
       const logs = claimed.logs.map(log => replay(label, log, owner as StoreOwner));
       const refused = logs.flatMap(({contents}) => [...contents.refused.values()]) as unknown as Json;
@@ -86,7 +91,7 @@ export class StoreSurvey {
   }
 }
 
-function summaryOf(store: string, owner: StoreOwner|undefined): StoreSummary {
+function summaryOf(store: string, owner: AnyOwner|undefined): StoreSummary {
   return {store, key: owner?.key, type: owner?.kind, pendingEdits: 0, refusedEdits: [], error: undefined};
 }
 

@@ -1,0 +1,35 @@
+import type {CollectionSession} from "../../collection/session.js";
+import type {CopySession} from "../session.js";
+
+/** A copy or a collection, as its link sees it. */
+export interface Subscriber {
+  readonly id: string;
+  /** Whether the program has never seen it. Its opening call then reports errors as any other call would. */
+  readonly isNew: boolean;
+  /** Whether the hub has opened it on the current stream. */
+  readonly isOpen: boolean;
+  /** Stops it for good. */
+  stop(reason: unknown): void;
+  publishStatus(): void;
+  noteDisconnected(): void;
+  /** Runs after each failed connection. */
+  noteOutage?(): void;
+}
+
+/** The copies and collections that share a link, by ID. */
+export class Subscribers {
+  readonly copies = new Map<string, CopySession>();
+  readonly collections = new Map<string, CollectionSession>();
+
+  get isEmpty(): boolean {
+    return this.copies.size + this.collections.size === 0;
+  }
+
+  get all(): Subscriber[] {
+    return [...this.copies.values(), ...this.collections.values()];
+  }
+
+  get(id: string): Subscriber|undefined {
+    return this.copies.get(id) ?? this.collections.get(id);
+  }
+}
