@@ -39,10 +39,13 @@ export interface QuestionCollectionOptions extends Pick<CollectionOptions, "stor
 export class QuestionReader {
   /** @internal */
   protected readonly api: Api;
+  /** @internal */
+  private readonly storeAgent: string|undefined;
 
   /** @internal */
-  constructor(api: Api, private readonly reader?: string) {
+  constructor(api: Api, storeAgent?: string) {
     this.api = api;
+    this.storeAgent = storeAgent;
   }
 
   /** Returns a question, or undefined if it does not exist. With `waitMs`, first waits until it is no longer open. */
@@ -59,7 +62,7 @@ export class QuestionReader {
   /** Opens the open questions by ID, as live rows like those of `state.collection`. */
   async collection({where, store, signal}: QuestionCollectionOptions = {}): Promise<Collection<Question>> {
     const query = {source: "questions", where: toWire(where)} as CollectionQuery;
-    return openCollection(this.api, query, {store, signal, agent: this.reader, convert: fromWire});
+    return openCollection(this.api, query, {store, signal, agent: this.storeAgent, convert: fromWire});
   }
 
   /** Returns what each choice would change now, and whether it still applies. It is empty after the question ends. */

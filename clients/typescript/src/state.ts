@@ -116,10 +116,13 @@ export class StateReader {
   protected readonly api: Api;
   /** @internal */
   protected readonly readHeaders: Record<string, string> = {};
+  /** @internal */
+  private readonly storeAgent: string|undefined;
 
   /** @internal */
-  constructor(api: Api, private readonly reader?: string) {
+  constructor(api: Api, storeAgent?: string) {
     this.api = api;
+    this.storeAgent = storeAgent;
   }
 
   /** Returns the value with its revision, author and base, or undefined if the key or the part does not exist. */
@@ -219,7 +222,7 @@ export class StateReader {
     if (typeof prefix !== "string") throw new TypeError(`the prefix must be a string, such as "tickets/"`);
     const {fields, where, store, parse, signal} = options;
     return openCollection(
-        this.api, {source: "state", prefix, fields, where}, {store, parse, signal, agent: this.reader});
+        this.api, {source: "state", prefix, fields, where}, {store, parse, signal, agent: this.storeAgent});
   }
 
   /**
@@ -452,10 +455,10 @@ export class State extends StateReader {
     return this.rewindKey(key, {...call, revision, dryRun});
   }
 
-  private rewindKey(key: string, options: RewindOptions&{last?: boolean}): Promise<RewindReport> {
+  private rewindKey(key: string, options: RewindOptions): Promise<RewindReport> {
     // Without a key, the hub would rewind all keys.
     if (typeof key !== "string" || key === "") throw new TypeError("the state key must be a string that is not empty");
-    return this.rewind({...options, stateKey: key} as RewindOptions);
+    return this.rewind({...options, stateKey: key});
   }
 
   /**

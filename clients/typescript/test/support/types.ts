@@ -162,3 +162,18 @@ export async function useOrIgnoreResults(swarm: Swarm, member: Member, other: Ed
   const promise: Promise<void> = copy.edit(() => {});
   return [ignoring, mock, promise];
 }
+
+export async function useCollections(swarm: Swarm, member: Member): Promise<unknown[]> {
+  const list = await member.state.collection<Page>("pages/", {fields: ["url"], where: {status: ["open"]}, store: "a"});
+  const rows: ReadonlyMap<string, Page> = useSyncExternalStore(list.subscribe, list.getSnapshot);
+  // @ts-expect-error: the rows are read-only
+  list.rows.delete("pages/1");
+  // @ts-expect-error: a filter lists the allowed values
+  await swarm.state.collection("pages/", {where: {status: "open"}});
+  const parsed: ReadonlyMap<string, string> = (await swarm.state.collection("pages/", {parse: String})).rows;
+  const asks = await swarm.questions.collection({where: {person: ["kim", null]}});
+  const {revision} = await member.state.undo("pages/1", {agent: "drafter"});
+  // @ts-expect-error: the undo may have written nothing
+  await member.state.redo("pages/1", {revision});
+  return [rows, parsed, asks.rows.get("1")?.choices?.[0]];
+}

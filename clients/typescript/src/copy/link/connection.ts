@@ -73,7 +73,7 @@ export class Connection {
         this.requests.start(stream);
       },
       onEvent: (event, role) => this.receive(event, role),
-      hasCopies: () => !this.subscribers.isEmpty || this.hasLeftCopies,
+      hasCopies: () => !this.subscribers.hasLeft || this.hasLeftCopies,
     };
     try {
       const secret = await this.membership.join();

@@ -80,9 +80,11 @@ export class CopyLink {
     const {connection} = this;
     const opening = connection?.requests.forgetCollection(collection);
     if (connection && opening) {
-      const isGone = await this.departures.add({stream: connection.requests.stream}, collection.id, opening);
+      this.subscribers.departingCount++;
+      const isTold = await this.departures.add({stream: connection.requests.stream}, collection.id, opening);
+      this.subscribers.departingCount--;
       // The collection would count toward the stream's limit for as long as the stream lasts.
-      if (!isGone) connection.endForAllTabs(new Handover("the hub has not closed a collection"));
+      if (!isTold) connection.endForAllTabs(new Handover("the hub has not closed a collection"));
     }
     this.endIfUnused();
   }
@@ -109,7 +111,7 @@ export class CopyLink {
   }
 
   private endIfUnused(): void {
-    if (!this.subscribers.isEmpty) return;
+    if (!this.subscribers.hasLeft) return;
     this.connection?.end(new Reconnect("it has no copies"));
     this.pause?.abort();
   }

@@ -4,7 +4,6 @@ import type {CollectionSession} from "../../collection/session.js";
 import {hasCode, HubError, isTokenProblem, mayRecover, MoaiFlowError, NotTheHubError} from "../../errors.js";
 import type {Problem} from "../../generated/responses.js";
 import type {Routes} from "../../generated/routes.js";
-import {stringify} from "../../json.js";
 import {Backoff} from "../../transport/backoff.js";
 import type {Endpoint} from "../../transport/endpoint.js";
 import {Fault} from "../../transport/fault.js";
@@ -181,10 +180,8 @@ export class RequestLoop {
 
   private async collect(collection: CollectionSession): Promise<void> {
     const {id, query, table} = collection;
-    // The names in `where` are the application's, so the body must not be converted.
-    const body = stringify({...query, stream: this.stream, copy_id: id, cursor: table.cursor});
-    const request = this.api.untypedRequest("POST ~/copies/collect", {}, DELIVERY);
-    const sent = this.send({...request, body, marker: "collecting"});
+    const body = {...query, stream: this.stream, copyId: id, cursor: table.cursor};
+    const sent = this.send(this.api.request("POST ~/copies/collect", {body}, DELIVERY));
     this.openings.set(collection, sent);
     try {
       await sent;

@@ -20,6 +20,13 @@ export interface Subscriber {
 export class Subscribers {
   readonly copies = new Map<string, CopySession>();
   readonly collections = new Map<string, CollectionSession>();
+  /** The closed collections that the hub may still count toward a stream's limit. */
+  departingCount = 0;
+
+  /** Whether the client can leave a shared stream without leaving anything open on it. */
+  get hasLeft(): boolean {
+    return this.isEmpty && this.departingCount === 0;
+  }
 
   get isEmpty(): boolean {
     return this.copies.size + this.collections.size === 0;
