@@ -9,7 +9,7 @@ from moaiflow import Hub
 from starlette.applications import Starlette
 from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
-from starlette.routing import Mount, Route
+from starlette.routing import Route
 from starlette.staticfiles import StaticFiles
 
 HERE = Path(__file__).resolve().parent
@@ -43,8 +43,7 @@ def create_app(hub_url: str) -> Starlette:
         token = sign(USERS[user], user, person=True)
         return JSONResponse({"hubUrl": hub_url, "customer": USERS[user], "user": user, "token": token})
 
-    return Starlette(routes=[
-        Route("/session", session, methods=["POST"]),
-        Mount("/moaiflow", StaticFiles(directory=HERE.parents[1] / "clients/typescript/dist")),
-        Mount("/", StaticFiles(directory=HERE / "page", html=True)),
-    ])
+    app = Starlette(routes=[Route("/session", session, methods=["POST"])])
+    app.mount("/moaiflow", StaticFiles(directory=HERE.parents[1] / "clients/typescript/dist"))
+    app.mount("/", StaticFiles(directory=HERE / "page", html=True))
+    return app

@@ -5,7 +5,6 @@ import atexit
 import os
 import signal
 import subprocess
-import sys
 from pathlib import Path
 
 import uvicorn
@@ -29,13 +28,15 @@ def start_hub(port: int, origin: str) -> str:
     hub = subprocess.Popen([MOAI_FLOW, "serve", *options], stdout=subprocess.PIPE)
     atexit.register(hub.terminate)
     if not (hub.stdout and hub.stdout.readline().startswith(b"listening")):
-        sys.exit("error: the hub did not start")
+        raise SystemExit("error: the hub did not start")
     return f"http://127.0.0.1:{port}"
 
 
 def main(folder: Path, port: int, hub_port: int) -> None:
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    # SIGTERM must stop the hub too, as Ctrl-C does.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    os.umask(0o077)
+    folder.mkdir(parents=True, exist_ok=True)
     os.chdir(folder)
     if not Path("admin.token").exists():
         trust_this_application()

@@ -21,6 +21,16 @@ EXAMPLE = ROOT / "Examples/SupportDesk"
 GUIDE = (ROOT / "docs/operate/Logins.md").read_text()
 DRAFT = " Thank you for telling us about “Kettle arrived broken”. We will put it right today."
 
+# Lets the first answer to a question reach the hub, and fails its request when the test calls `loseResponse()`.
+HOLD_RESPONSE = """
+    const real = fetch;
+    window.fetch = async (url, options) => {
+      const response = await real(url, options);
+      if (!url.endsWith("/answer") || window.loseResponse) return response;
+      await new Promise(resolve => window.loseResponse = resolve);
+      throw new TypeError("the response is lost");
+    };"""
+
 
 def is_listening(port: int) -> bool:
     with socket.socket() as probe:
@@ -53,16 +63,20 @@ def test_the_example_has_at_most_200_lines_of_logic() -> None:
 class SupportDeskTests(BrowserClientTestCase):
     def setUp(self) -> None:
         super().setUp()
+        self.browser.execute_cdp_cmd("Network.clearBrowserCookies", {})
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.folder = Path(folder.name)
         self.site_port, self.hub_port = free_ports(2)
         self.site = f"http://127.0.0.1:{self.site_port}"
-        ports = ["--port", str(self.site_port), "--hub-port", str(self.hub_port)]
-        self.desk = self.start(sys.executable, "-B", str(EXAMPLE / "desk.py"), folder.name, *ports, prints=self.site)
+        self.start_desk()
         admin = Hub(f"http://127.0.0.1:{self.hub_port}", token=(self.folder / "admin.token").read_text())
         self.addCleanup(admin.close)
         self.swarm = admin.swarm("acme")
+
+    def start_desk(self) -> None:
+        options = [str(self.folder), "--port", str(self.site_port), "--hub-port", str(self.hub_port)]
+        self.desk = self.start(sys.executable, "-B", str(EXAMPLE / "desk.py"), *options, prints=self.site)
         eventually(lambda: is_listening(self.site_port))
 
     def start(self, *command: str, prints: str) -> subprocess.Popen[str]:
@@ -90,9 +104,9 @@ class SupportDeskTests(BrowserClientTestCase):
         self.press(user)
         self.sees("Connected")
 
-    def open_ticket(self, subject: str) -> None:
+    def open_ticket(self, subject: str, shown: str = "") -> None:
         self.browser.find_element("xpath", f"//nav//button[strong={subject!r}]").click()
-        eventually(lambda: self.texts("#subject") == [subject])
+        eventually(lambda: self.texts("#subject") == [shown or subject])
 
     def type_at(self, position: int, *keys: str) -> None:
         self.field("#reply")
@@ -116,7 +130,7 @@ class SupportDeskTests(BrowserClientTestCase):
 
     def test_a_person_types_while_the_agent_streams_and_then_undoes_and_redoes_the_draft(self) -> None:
         """Copy the screenshot to docs/desk.png."""
-        size = {"width": 1000, "height": 450, "deviceScaleFactor": 1, "mobile": False}
+        size = {"width": 1000, "height": 435, "deviceScaleFactor": 1, "mobile": False}
         self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", size)
         self.addCleanup(self.browser.execute_cdp_cmd, "Emulation.clearDeviceMetricsOverride", {})
         self.log_in("kim at acme")
@@ -132,37 +146,51 @@ class SupportDeskTests(BrowserClientTestCase):
         self.reply_becomes("Hello Ada, this is Kim.")
         self.press("Redo")
         self.reply_becomes(f"Hello Ada, this is Kim.{DRAFT}")
-        self.nothingWentWrong("/session")
+        self.nothingWentWrong("/session", "Please log in.")
 
-    def test_the_desk_works_offline_and_pays_a_refund_once_across_a_kill_of_the_hub(self) -> None:
+    def test_the_desk_opens_offline_and_later_sends_what_was_typed(self) -> None:
         self.log_in("kim at acme")
         self.open_ticket("Charged twice")
         self.open_ticket("Kettle arrived broken")
-        self.approve(40)
-        for words in ["Refund paid.", "$40 refunded", "Balance: $60", "Refund $75"]:
-            self.sees(words)
+        self.sees("Refund $75")
         self.press("Draft a reply")
         eventually(lambda: "Thank" in self.shown_reply())
         self.kill_hub()
 
         self.browser.refresh()
-        for words in ["Offline", "Parcel is late", "$40 refunded", "Refund $75", "Balance: $60"]:
+        for words in ["Offline", "Parcel is late", "Refund $75", "Balance: $100"]:
             self.sees(words)
         self.assertEqual(self.texts("#questions button:enabled"), [])
+        self.open_ticket("Parcel is late", shown="This ticket is not stored on this device yet.")
         self.open_ticket("Charged twice")
         self.type_at(len("Hello Ben,"), " sorry!")
         self.open_ticket("Kettle arrived broken")
         self.type_at(len("Hello"), " again")
         self.press("Log out")
-        self.sees("unsent")
+        self.sees("unsent edits")
 
         self.restart_hub()
         self.reply_becomes(f"Hello again Ada,{DRAFT}")
         eventually(lambda: self.stored_reply(2) == "Hello Ben, sorry!")
+        self.press("Undo draft")
+        self.reply_becomes("Hello again Ada,")
+
+    def test_a_refund_is_paid_once_if_the_hub_dies_before_the_page_has_its_response(self) -> None:
+        self.log_in("kim at acme")
+        self.browser.execute_script(HOLD_RESPONSE)
+        self.approve(40)
+        eventually(lambda: self.browser.execute_script("return !!window.loseResponse"))
+        self.kill_hub()
+        self.browser.execute_script("loseResponse()")
+        self.restart_hub()
+        for words in ["Refund paid.", "$40 refunded", "Balance: $60"]:
+            self.sees(words)
+
         self.approve(75)
         self.sees("Not paid")
         self.assertEqual(self.swarm.state.value("account"), {"balance": 60})
-        self.assertEqual(sorted(question["applied"] for question in self.swarm.questions()), [False, True])
+        self.assertEqual([question["applied"] for question in self.swarm.questions()], [True, False])
+        eventually(lambda: self.texts("#questions li") == [])
 
     def test_the_list_is_live_and_each_customer_sees_only_its_own(self) -> None:
         self.log_in("kim at acme")
@@ -178,6 +206,7 @@ class SupportDeskTests(BrowserClientTestCase):
         self.assertEqual(self.texts("main :is(img, script)"), [])
         self.click("#questions li:last-child [value=no]")
         self.sees("Refund declined.")
+        self.assertEqual([question["answer"] for question in self.swarm.questions()], [None, None, "no"])
         self.assertEqual(self.swarm.state.value("account"), {"balance": 100})
 
         self.press("Log out")
@@ -189,5 +218,16 @@ class SupportDeskTests(BrowserClientTestCase):
         for swarm, status in [("globex", 200), ("acme", 403)]:
             self.assertEqual(call(hub, token, path=f"/v1/swarms/{swarm}").status, status)
 
+    def test_the_desk_stops_its_hub_and_starts_again_with_its_data(self) -> None:
+        self.log_in("kim at acme")
+        self.approve(40)
+        self.sees("Refund paid.")
         self.desk.terminate()
-        eventually(lambda: not is_listening(self.site_port) and not is_listening(self.hub_port))
+        self.desk.wait(30)
+        self.sees("Offline")
+        eventually(lambda: not is_listening(self.hub_port))
+
+        self.start_desk()
+        self.sees("Connected", 60)
+        self.assertEqual(self.swarm.state.value("account"), {"balance": 60})
+        self.assertEqual([question["state"] for question in self.swarm.questions()], ["answered", "open"])

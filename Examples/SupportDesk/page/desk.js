@@ -7,6 +7,7 @@ addEventListener("unhandledrejection", event => report(event.reason.message));
 async function session() {
   const response = await fetch("/session", {method: "POST"});
   if (response.status === 401) location.assign("/login.html");
+  if (!response.ok) throw new Error(await response.text());
   return response.json();
 }
 
@@ -19,7 +20,7 @@ const [tickets, questions, account] = await Promise.all([
   me.questions.collection(stored("questions")),
   me.state.copy("account", "document", stored("account")),
 ]);
-let ticket, undoRevision;
+let ticket, unbind, undoRevision;
 
 /** Fills a template. It sets only `textContent`, so users' text never becomes markup. */
 function fromTemplate(id, texts, onclick) {
@@ -30,8 +31,7 @@ function fromTemplate(id, texts, onclick) {
 }
 
 function renderList() {
-  byId("tickets").replaceChildren(...[...tickets.rows.keys()].sort().map(key => {
-    const {subject, solved, refunded} = tickets.rows.get(key);
+  byId("tickets").replaceChildren(...[...tickets.rows].map(([key, {subject, solved, refunded}]) => {
     const status = (solved ? "Solved" : "Open") + (refunded ? ` · $${refunded} refunded` : "");
     const open = () => openTicket(key).finally(() => byId("desk").inert = false);
     const item = fromTemplate("row", {strong: subject, small: status}, open);
@@ -41,7 +41,7 @@ function renderList() {
 }
 
 function renderQuestions() {
-  byId("questions").replaceChildren(...[...questions.rows.values()].map(
+  byId("questions").replaceChildren(...[...questions.rows.values()].sort((a, b) => a.revision - b.revision).map(
       ({id, question}) => fromTemplate("question", {p: question}, async choice => {
         const {applied, reason} = await me.questions.answer(id, choice);
         report(choice === "no" ? "Refund declined." : applied ? "Refund paid." : `Not paid: ${reason}`);
@@ -56,6 +56,7 @@ function renderStatus({connected, error}) {
 }
 
 function renderTicket() {
+  byId("ticket").inert = !ticket.value.subject;
   byId("subject").textContent = ticket.value.subject ?? "This ticket is not stored on this device yet.";
   byId("message").textContent = ticket.value.message ?? "";
   byId("solved").checked = ticket.value.solved;
@@ -67,11 +68,11 @@ async function openTicket(key) {
   await ticket?.close();
   ticket = await me.state.copy(key, "document", stored(key));
   undoRevision = null;
-  ticket.bindText(byId("reply"), "/reply");
+  unbind?.();
+  unbind = ticket.bindText(byId("reply"), "/reply");
   ticket.onChange(({rejection}) => rejection && report(`Your edit was undone: ${rejection.detail}`));
   show(ticket, renderTicket);
   renderList();
-  byId("ticket").hidden = false;
 }
 
 function show(source, render) {
@@ -79,7 +80,7 @@ function show(source, render) {
   render();
 }
 
-function reportRewind({revision, conflicts}, success) {
+function reportRewind({revision, conflicts = []}, success) {
   report(conflicts.length ? "Text that you have changed stays." : revision ? success : "There is nothing to change.");
   renderTicket();
 }
