@@ -15,6 +15,7 @@ CONNECT = """
     window.me = new hub.constructor(values[0], {token: () => values[1], onWarning: () => {}}).swarm().join("kim");
     window.openList = () => me.state.collection("tickets/", {fields: ["n"], store: "list"});
     window.list = await openList();"""
+OPEN_COPY = "window.copy = await me.state.copy(values[0], 'document', {initial: {n: 0}});"
 EDIT = "copy.edit(draft => draft.value.n++); await copy.flush();"
 NUMBERS = "return [...list.rows.values()].map(row => row.n);"
 COUNT_LOGS = """
@@ -58,9 +59,7 @@ class CollectionTests(BrowserClientTestCase):
         tabs = []
         for number in range(20):
             tabs.append(self.open_tab())
-            self.evaluate("""
-                window.copy = await me.state.copy(`tickets/${values[0]}`, "document", {initial: {n: 0}});""",
-                          f"{number:02}")
+            self.evaluate(OPEN_COPY, f"tickets/{number:02}")
         for tab in tabs:
             self.evaluate_in(tab, EDIT)
         self.wait_for_numbers(tabs, [1] * 20)
@@ -95,9 +94,9 @@ class CollectionTests(BrowserClientTestCase):
 
     def test_a_store_does_not_keep_the_rows_of_each_closed_tab(self) -> None:
         tabs = [self.open_tab() for _ in range(3)]
+        eventually(lambda: self.evaluate(COUNT_LOGS) == 3)
         for tab in tabs:
             self.evaluate_in(tab, "await list.close();")
-        self.assertEqual(self.evaluate(COUNT_LOGS), 3)
         self.load()
         eventually(lambda: self.evaluate(COUNT_LOGS) == 1)
 

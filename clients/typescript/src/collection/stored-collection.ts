@@ -20,7 +20,7 @@ export class StoredCollection extends CollectionSession implements StoreUser {
   private readonly recorder: RowRecorder;
   private readonly saver = new Saver(() => this.write(), () => this.publishStatus());
   private pruning: Promise<unknown>|undefined;
-  private released: Promise<void>|undefined;
+  private released: Promise<unknown>|undefined;
 
   /** Takes the store over from this program's collections that are closing. */
   static open(
@@ -56,8 +56,10 @@ export class StoredCollection extends CollectionSession implements StoreUser {
     return transport === this.api.transport;
   }
 
-  handOver(): Promise<void> {
-    return this.release();
+  /** The store is only a cache, so a failed last write is no error. */
+  handOver(): Promise<unknown> {
+    this.released ??= Promise.allSettled([this.saver.stop()]).then(() => Promise.allSettled([this.log.close()]));
+    return this.released;
   }
 
   noteOutage(): void {
@@ -78,13 +80,8 @@ export class StoredCollection extends CollectionSession implements StoreUser {
     if (opened) this.pruning ??= Promise.allSettled([this.removeOrphans()]).then(() => this.pruning = undefined);
   }
 
-  /** The store is only a cache, so a failed last write is no error. */
-  protected override release(): Promise<void> {
-    this.released ??= (async () => {
-      await Promise.allSettled([this.saver.stop(), this.pruning]);
-      await Promise.allSettled([this.log.close()]);
-    })();
-    return this.released;
+  protected override async release(): Promise<void> {
+    await Promise.all([this.handOver(), this.pruning]);
   }
 
   protected override get saveError(): Error|undefined {

@@ -15,7 +15,7 @@ export interface StoreUser {
   belongsTo(api: Api): boolean;
   connectAfter?(predecessors: readonly StoreUser[]): void;
   /** Makes a leaving user release its store soon. */
-  handOver(): Promise<void>;
+  handOver(): Promise<unknown>;
   close(): Promise<void>;
 }
 
