@@ -142,10 +142,13 @@ class SupportDeskTests(BrowserClientTestCase):
         self.browser.save_screenshot(f"{os.environ['PAGE_PICTURES']}/desk.png")
         self.reply_becomes(f"Hello Ada, this is Kim.{DRAFT}")
 
+        self.type_at(self.shown_reply().index(" We will"), " Sorry!")
+        edited = "Hello Ada, this is Kim." + DRAFT.replace(" We will", " Sorry! We will")
+        self.reply_becomes(edited)
         self.press("Undo draft")
-        self.reply_becomes("Hello Ada, this is Kim.")
+        self.reply_becomes("Hello Ada, this is Kim. Sorry!")
         self.press("Redo")
-        self.reply_becomes(f"Hello Ada, this is Kim.{DRAFT}")
+        self.reply_becomes(edited)
         self.nothingWentWrong("/session", "Please log in.")
 
     def test_the_desk_opens_offline_and_later_sends_what_was_typed(self) -> None:
@@ -160,14 +163,12 @@ class SupportDeskTests(BrowserClientTestCase):
         self.browser.refresh()
         for words in ["Offline", "Parcel is late", "Refund $75", "Balance: $100"]:
             self.sees(words)
-        self.assertEqual(self.texts("#questions button:enabled"), [])
+        self.assertEqual(self.texts(":is(header, #questions) button:enabled"), [])
         self.open_ticket("Parcel is late", shown="This ticket is not stored on this device yet.")
         self.open_ticket("Charged twice")
         self.type_at(len("Hello Ben,"), " sorry!")
         self.open_ticket("Kettle arrived broken")
         self.type_at(len("Hello"), " again")
-        self.press("Log out")
-        self.sees("unsent edits")
 
         self.restart_hub()
         self.reply_becomes(f"Hello again Ada,{DRAFT}")
@@ -210,6 +211,7 @@ class SupportDeskTests(BrowserClientTestCase):
         self.assertEqual(self.swarm.state.value("account"), {"balance": 100})
 
         self.press("Log out")
+        self.sees("Log in as")
         self.press("sam at globex")
         self.sees("Connected")
         self.assertEqual(len(self.texts("#tickets li")), 3)

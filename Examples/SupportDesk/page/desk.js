@@ -99,6 +99,7 @@ byId("redo").onclick = async () => {
 };
 byId("solved").onchange = event => ticket.edit(draft => { draft.value.solved = event.target.checked; });
 byId("logout").onclick = async () => {
+  await me.state.sendStored();
   await me.state.clearStores();
   document.cookie = "user=; max-age=0";
   location.assign("/login.html");
