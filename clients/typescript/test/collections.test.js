@@ -162,7 +162,7 @@ test("a changed query or damage empties a store", async ({alice, proxy, connect}
   assert.equal(await sizeOffline(OPEN), 1);
 });
 
-test("copies and collections refuse each other's stores, and one that is in use", async ({alice}) => {
+test("copies and collections refuse each other's stores, and a store in use", async ({alice}) => {
   const [ofCopy, ofList] = [newFolder(), newFolder()];
   await (await alice.state.copy("t/1", "document", {store: ofCopy})).close();
   await assert.rejects(alice.state.collection("t/", {store: ofCopy}), {code: "other_copy"});
