@@ -8,7 +8,7 @@ import functools
 import inspect
 import sys
 from collections.abc import Callable, Coroutine
-from types import FrameType
+from types import FrameType, FunctionType, MethodType
 from typing import Any, TypeVar, cast
 
 from .._call_log import _CallKind, _CallLog, _RunPhase, _TransactionCall
@@ -53,7 +53,7 @@ class _AsyncCalls:
                 calls._note_task(call)
                 return coroutine
 
-            return cast(_Method, _marked_as_async(make))
+            return cast(_Method, _marked_as_async(make, method))
 
         return decorate
 
@@ -156,9 +156,29 @@ def _current_task() -> asyncio.Task[Any] | None:
         return None
 
 
-def _marked_as_async(function: Any) -> Any:
-    """Makes `unittest.mock` treat a function that returns a coroutine like an `async def`."""
+def _marked_as_async(wrapper: Callable[..., Any], method: Callable[..., Any]) -> Callable[..., Any]:
+    """Makes `inspect` and `unittest.mock` treat the plain wrapper of an `async def` like that method."""
     if sys.version_info >= (3, 12):
-        return inspect.markcoroutinefunction(function)
-    function._is_coroutine = vars(asyncio.coroutines)["_is_coroutine"]
-    return function
+        return inspect.markcoroutinefunction(wrapper)
+    return _AsyncMethodProxy(wrapper, method)
+
+
+class _AsyncMethodProxy:
+    """Looks like `method`, and calls `wrapper`. Before Python 3.12, `inspect` goes only by a function's code."""
+
+    def __init__(self, wrapper: Callable[..., Any], method: Callable[..., Any]) -> None:
+        self._wrapper = wrapper
+        self._method = method
+        functools.update_wrapper(self, method)
+
+    def __getattribute__(self, name: str) -> Any:
+        return FunctionType if name == "__class__" else super().__getattribute__(name)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._method, name)
+
+    def __get__(self, instance: object, owner: type | None = None) -> Any:
+        return self if instance is None else MethodType(self, instance)
+
+    def __call__(self, /, *arguments: Any, **options: Any) -> Any:
+        return self._wrapper(*arguments, **options)
