@@ -145,6 +145,8 @@ class StoreTests(BrowserClientTestCase):
         self.browser.switch_to.window(tabs[0])
         unsent = "return me.state.clearStores(values[0]).catch(error => error.stores.map(each => each.pendingEdits));"
         self.assertEqual(self.evaluate(unsent, self.store), [2])
+        self.assertFalse(self.evaluate("return document.querySelector('textarea').readOnly;"))
+        self.evaluate("await copy.close();")
         self.hub.start()
         self.assertEqual(self.evaluate(OUTCOMES, "sendStored", self.store), ["sent"])
         self.assertEqual(self.swarm.state.value("doc"), {"text": "1\ntwo!"})

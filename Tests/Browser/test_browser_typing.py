@@ -308,6 +308,18 @@ class BoundFieldTests(TypingTestCase):
         self.evaluate("copy.bindText(field, '/text'); await copy.close();")
         self.assertEqual(self.evaluate("return [field.value, field.readOnly];"), ["newer", True])
 
+    def test_the_next_copy_takes_over_the_field_of_a_closed_one(self) -> None:
+        self.open_text("a")
+        self.evaluate("window.next = await me.state.copy('doc');")
+        bind = "try { next.bindText(field, '/text'); } catch (error) { return error.message; }"
+        self.assertIn("already bound", self.evaluate(bind))
+        self.assertIsNone(self.evaluate(f"copy.close(); window.copy = next; {bind}"))
+        self.evaluate("unbind();")
+        self.assertIn("already bound", self.evaluate(bind))
+        self.select(1)
+        self.types("b")
+        self.assertEqual([self.shown(), self.stored()], ["ab|", "ab"])
+
     @pytest.mark.slow
     def test_an_input_beyond_the_size_limit_is_undone(self) -> None:
         self.open_text("ab")

@@ -94,10 +94,11 @@ class SupportDeskTests(BrowserClientTestCase):
         os.kill(int(subprocess.check_output(["pgrep", "-P", str(self.desk.pid)])), signal.SIGKILL)
         self.sees("Offline")
 
-    def restart_hub(self) -> None:
+    def restart_hub(self) -> subprocess.Popen[str]:
         options = ["--data", str(self.folder / "data"), "--port", str(self.hub_port), "--allow-origin", self.site]
-        self.start(os.environ["MOAI_FLOW"], "serve", *options, prints="listening")
+        hub = self.start(os.environ["MOAI_FLOW"], "serve", *options, prints="listening")
         self.sees("Connected", 60)
+        return hub
 
     def log_in(self, user: str) -> None:
         self.browser.get(self.site)
@@ -163,7 +164,7 @@ class SupportDeskTests(BrowserClientTestCase):
         self.browser.refresh()
         for words in ["Offline", "Parcel is late", "Refund $75", "Balance: $100"]:
             self.sees(words)
-        self.assertEqual(self.texts(":is(header, #questions) button:enabled"), [])
+        self.assertEqual(self.texts(":is(header, #questions) button:enabled"), ["Log out"])
         self.open_ticket("Parcel is late", shown="This ticket is not stored on this device yet.")
         self.open_ticket("Charged twice")
         self.type_at(len("Hello Ben,"), " sorry!")
@@ -175,6 +176,25 @@ class SupportDeskTests(BrowserClientTestCase):
         eventually(lambda: self.stored_reply(2) == "Hello Ben, sorry!")
         self.press("Undo draft")
         self.reply_becomes("Hello again Ada,")
+
+    def test_logging_out_offline_works_unless_edits_are_unsent(self) -> None:
+        self.log_in("kim at acme")
+        self.open_ticket("Charged twice")
+        self.kill_hub()
+        self.type_at(len("Hello Ben,"), " so")
+        self.press("Log out")
+        self.sees("has unsent edits")
+        self.type_at(len("Hello Ben, so"), " sorry!")
+
+        hub = self.restart_hub()
+        eventually(lambda: self.stored_reply(2) == "Hello Ben, so sorry!")
+        self.click("#solved")
+        eventually(lambda: "Charged twice Solved" in self.texts("#tickets li"))
+        hub.kill()
+        self.sees("Offline")
+        self.press("Log out")
+        self.sees("Log in as")
+        self.assertEqual(self.evaluate("return indexedDB.databases();"), [])
 
     def test_a_refund_is_paid_once_if_the_hub_dies_before_the_page_has_its_response(self) -> None:
         self.log_in("kim at acme")

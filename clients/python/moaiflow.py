@@ -14269,20 +14269,34 @@ def _inspect_store(file: _StoreFile) -> _StoreReplay:
         return _replay_of(file) if exists else _StoreReplay()
 
 
-def _remove_stores(scope: _StoreScope, *, discard_unsent: bool) -> None:
-    """Checks all stores before it removes any. It locks one at a time, because a process can open only so many files.
+def _check_stores(
+    scope: _StoreScope, open_files: Mapping[_StoreFile, bool], *, discard_unsent: bool
+) -> list[_StoreFile]:
+    """Raises StoreError unless all stores can be removed, and returns the closed ones.
 
-    So it checks each store again before its removal. If another process has used one between the two checks, the call
-    fails after it has removed some of the others.
+    `open_files` has the stores of the caller's copies, and says whether each copy has pending edits.
     """
-    files = scope.find()
-    unsent = []
+    open_folders = {file.folder.resolve() for file in open_files}
+    files = [file for file in scope.find() if file.folder.resolve() not in open_folders]
+    unsent = [
+        file for file, has_edits in open_files.items()
+        if not discard_unsent and (has_edits or _has_unsent_edits(file, is_open=True))]
     for file in files:
         with _locking(file) as exists:
             if exists and not discard_unsent and _has_unsent_edits(file):
                 unsent.append(file)
     if unsent:
         raise _unsent_error(unsent)
+    return files
+
+
+def _remove_stores(scope: _StoreScope, *, discard_unsent: bool) -> None:
+    """Checks all stores before it removes any. It locks one at a time, because a process can open only so many files.
+
+    So it checks each store again before its removal. If another process has used one between the two checks, the call
+    fails after it has removed some of the others.
+    """
+    files = _check_stores(scope, {}, discard_unsent=discard_unsent)
     # A folder can be empty only after the stores within it are gone.
     for file in reversed(files):
         with _locking(file) as exists:
@@ -14296,14 +14310,14 @@ def _remove_stores(scope: _StoreScope, *, discard_unsent: bool) -> None:
                     file.folder.rmdir()
 
 
-def _has_unsent_edits(file: _StoreFile) -> bool:
-    """Raises StoreError if that is unknown."""
+def _has_unsent_edits(file: _StoreFile, *, is_open: bool = False) -> bool:
+    """Raises StoreError if that is unknown. It does not read the log that an open copy is writing."""
     if isinstance(file, _CollectionFile) or (file.owner is not None and file.owner["agent"] is None):
         return False
     try:
         if damaged := file.damaged_logs():
             raise file.error("store_damaged", f"has the damaged log {damaged[0].name}, which may have unsent edits")
-        return bool(_replay_of(file).edits)
+        return not is_open and bool(_replay_of(file).edits)
     except StoreError as error:
         if error.code == "store_failed":
             raise
@@ -14335,10 +14349,34 @@ def _clear_stores(
 ) -> None:
     scope = _StoreScope(_store_folder(folder), swarm, frozenset([agent, None]))
     stores = _CopyRegistry.of(client).open_stores()
-    copies = client._runtime.run_blocking(lambda: [copy for copy, file in stores.items() if scope.covers(file)])
+    run_blocking = client._runtime.run_blocking
+    covered = run_blocking(lambda: {view: file for view, file in stores.items() if scope.covers(file)})
+    if not discard_unsent:
+        _settle_copies([view for view in covered if isinstance(view, _CopyLifecycle)])
+    if covered:
+        open_files = {file: view._live.has_pending_edits for view, file in covered.items()}
+        run_blocking(functools.partial(_check_stores, scope, open_files, discard_unsent=discard_unsent))
     with contextlib.suppress(EditRejected, StoreError) if discard_unsent else contextlib.nullcontext():
-        _close_copies(copies)
-    client._runtime.run_blocking(functools.partial(_remove_stores, scope, discard_unsent=discard_unsent))
+        _close_copies(list(covered))
+    run_blocking(functools.partial(_remove_stores, scope, discard_unsent=discard_unsent))
+
+
+def _settle_copies(copies: list[_CopyLifecycle]) -> None:
+    """Sends the edits of the connected copies, and raises what closing would raise. It waits once for an outage."""
+    is_down = False
+    for copy in copies:
+        try:
+            if copy._live.has_pending_edits and not is_down:
+                copy._synchronize(copy._patience, may_stay_offline=True)
+        except Exception as error:  # noqa: BLE001, because the edits then count as unsent
+            is_down = isinstance(error, (HubError, Unreachable)) and _is_transient(error)
+        # The call of `send_stored` reports on its own copies.
+        if copy._is_closing or (copy._store is not None and copy._store.file.is_brief):
+            continue
+        if copy._save_error is not None:
+            copy._save()
+        if rejection := copy._take_rejection():
+            raise rejection
 
 
 class _StoreSender:
@@ -15762,13 +15800,15 @@ class StateReader(_ConflictReader):
 
         It covers the stores of this agent and the read-only stores, both of this swarm, at any depth. It leaves all
         other stores and files, and does not follow symbolic links. Refused edits are removed with their stores. Call
-        `send_stored` first to deliver the edits of closed copies.
+        `send_stored` first to deliver the edits of closed copies. Connected copies send theirs.
+
+        If it raises, it has closed and removed nothing, unless a store was edited or opened during the call.
 
         Raises:
             StoreError: With the code `store_unsent`, a store has unsent edits. With `store_damaged` or `store_too_new`,
                 it may have some. Pass `discard_unsent` to remove it anyway. With `store_locked`, another client or
-                process has a store open. The copies are then closed, but nothing is removed.
-            EditRejected: Closing a copy has reported a rejection, and `discard_unsent` is false. Nothing is removed.
+                process has a store open.
+            EditRejected: A copy has a rejection that no call has raised yet, and `discard_unsent` is false.
         """
         agent = self.agent if isinstance(self, State) else None
         _clear_stores(self._swarm.hub, self._swarm.name, agent, folder, discard_unsent=discard_unsent)

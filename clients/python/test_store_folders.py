@@ -11,9 +11,9 @@ import pytest
 import use_package  # noqa: F401
 
 # isort: split
-from moaiflow import Hub, StoreError, Unreachable
+from moaiflow import EditRejected, Hub, StoreError, Unreachable
 from offline import offline_url
-from real_hub import SharedHubTests, together
+from real_hub import SharedHubTests, eventually, together
 from store_holder import held_by_another_process
 
 pytestmark = pytest.mark.essential
@@ -164,11 +164,39 @@ class ClearTests(FolderTests):
 
     def test_the_edits_of_an_open_offline_copy_are_discarded_only_on_request(self) -> None:
         alice = self.offline.swarm().join("alice")
-        self.open(alice, "doc").append_text("/text", "kept")
+        copy = self.open(alice, "doc")
+        copy.append_text("/text", "kept")
         self.assertRaisesRegex(StoreError, "discard_unsent", alice.state.clear_stores, self.folder)
-        self.assertEqual(self.open(alice, "doc").value, {"text": "kept"})
+        copy.append_text("/text", "!")
+        copy.close()
+        self.assertEqual(self.open(alice, "doc").value, {"text": "kept!"})
         alice.state.clear_stores(self.folder, discard_unsent=True)
         self.assertEqual(self.files(), {})
+
+    def test_a_refusal_leaves_copies_and_collections_open_after_the_copies_have_sent_their_edits(self) -> None:
+        self.edit_offline("unsent", {"a": 1})
+        rows = self.alice.state.collection("doc", store=self.folder / "rows")
+        copy = self.open(self.alice, "doc")
+        copy.append_text("/text", "a")
+        with self.assertRaises(StoreError) as raised:
+            self.alice.state.clear_stores(self.folder)
+        self.assertEqual((raised.exception.code, self.swarm.state.value("doc")), ("store_unsent", {"text": "a"}))
+        self.open(self.offline.swarm().join("alice"), "held").save()
+        with self.assertRaises(StoreError) as raised:
+            self.alice.state.clear_stores(self.folder, discard_unsent=True)
+        self.assertEqual(raised.exception.code, "store_locked")
+        copy.append_text("/text", "b")
+        eventually(lambda: rows.rows.get("doc") == {"text": "ab"})
+
+    def test_a_rejection_is_raised_once_and_leaves_its_copy_open(self) -> None:
+        self.fetch("doc", initial={"n": 0})
+        self.edit_offline("doc", {"n": 1})
+        self.bob.state.update("doc", lambda _: {"n": 2})
+        copy = self.open(self.alice, "doc")
+        self.assertRaises(EditRejected, self.alice.state.clear_stores, self.folder)
+        copy.append_text("/text", "a")
+        self.alice.state.clear_stores(self.folder)
+        self.assertEqual((self.files(), self.swarm.state.value("doc")), ({}, {"n": 2, "text": "a"}))
 
     def test_other_files_stores_and_copies_stay(self) -> None:
         outside = self.folder.with_name("outside")

@@ -20,7 +20,7 @@ const [tickets, questions, account] = await Promise.all([
   me.questions.collection(stored("questions")),
   me.state.copy("account", "document", stored("account")),
 ]);
-let ticket, unbind, undoRevision;
+let ticket, undoRevision;
 
 /** Fills a template. It sets only `textContent`, so users' text never becomes markup. */
 function fromTemplate(id, texts, onclick) {
@@ -68,8 +68,7 @@ async function openTicket(key) {
   await ticket?.close();
   ticket = await me.state.copy(key, "document", stored(key));
   undoRevision = null;
-  unbind?.();
-  unbind = ticket.bindText(byId("reply"), "/reply");
+  ticket.bindText(byId("reply"), "/reply");
   ticket.onChange(({rejection}) => rejection && report(`Your edit was undone: ${rejection.detail}`));
   show(ticket, renderTicket);
   renderList();
@@ -99,7 +98,8 @@ byId("redo").onclick = async () => {
 };
 byId("solved").onchange = event => ticket.edit(draft => { draft.value.solved = event.target.checked; });
 byId("logout").onclick = async () => {
-  await me.state.sendStored();
+  if (tickets.status.connected) await me.state.sendStored();
+  // With unsent edits, this throws and the desk stays open.
   await me.state.clearStores();
   document.cookie = "user=; max-age=0";
   location.assign("/login.html");

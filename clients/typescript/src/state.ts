@@ -296,9 +296,12 @@ export class State extends StateReader {
    * Removes this agent's stores, for example at logout, and closes this client's copies and collections that have them.
    * It needs no hub. It also removes the stores of collections that were opened without an agent.
    *
-   * If a store has unsent edits, it rejects with an `UnsentEditsError` and removes nothing. It also removes nothing if
-   * closing a copy fails. Refused edits are removed with their store, and are listed in its report. A store that
-   * another tab, process or client has open stays, and is reported as "in_use".
+   * Connected copies first send their edits. If a store still has unsent edits, it rejects with an `UnsentEditsError`,
+   * and closes and removes nothing. The same holds for an error that `copy.close` would throw. Only an edit that is
+   * made during the call can make it reject after it has closed the copies.
+   *
+   * Refused edits are removed with their store, and are listed in its report. A store that another tab, process or
+   * client has open stays, and is reported as "in_use".
    *
    * @param place As for `sendStored`.
    */

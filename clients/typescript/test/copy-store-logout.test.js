@@ -82,17 +82,31 @@ test("sendStored gives way to a copy, and releases its stores when it is aborted
   assert.deepEqual(outcomes(await sending), {b: "in_use"});
 });
 
-test("clearStores closes the copies, and removes nothing while an edit is unsent", async context => {
+test("clearStores closes and removes nothing while an edit is unsent", async context => {
   const {state, root, open, outcomes, files} = await storing(context);
   const [edited] = await Promise.all([open("edited"), open("unchanged")]);
   edited.edit(draft => draft.value.n++);
   const error = await state.clearStores(root).catch(error => error);
   assert(error instanceof UnsentEditsError);
   assert.deepEqual(error.stores.map(({key, pendingEdits}) => [key, pendingEdits]), [["edited", 1]]);
-  assert.throws(() => edited.edit(() => {}), /closed/);
+  edited.edit(draft => draft.value.n++);
   assert.equal((await files()).length, 4);
   const reports = await state.clearStores(root, {discardUnsent: true});
   assert.deepEqual([outcomes(reports), await files()], [{edited: "removed", unchanged: "removed"}, []]);
+  assert.throws(() => edited.edit(() => {}), /closed/);
+});
+
+test("a closed store's edits keep copies and collections open, after the copies have sent theirs", async context => {
+  const {state, root, open, editAndClose, setOnline} = await storing(context);
+  await editAndClose("closed");
+  setOnline(true);
+  const [copy, rows] = await Promise.all([open("open"), state.collection("open", {store: join(root, "rows")})]);
+  await copy.flush();
+  copy.edit(draft => draft.value.n++);
+  const error = await state.clearStores(root).catch(error => error);
+  assert.deepEqual([error.stores.map(({key}) => key), await state.get("open")], [["closed"], {n: 1}]);
+  copy.edit(draft => draft.value.n++);
+  await eventually(() => rows.rows.get("open")?.n === 2);
 });
 
 test("clearStores throws a rejection that no flush has reported, and lists it when it removes it", async context => {
@@ -103,6 +117,7 @@ test("clearStores throws a rejection that no flush has reported, and lists it wh
   const copy = await open("doc");
   await eventually(() => copy.refusedEdits.length > 0);
   await assert.rejects(state.clearStores(root), {name: "EditRejectedError"});
+  assert(copy.status.connected);
   const [{outcome, refusedEdits}] = await state.clearStores(root);
   assert.deepEqual([outcome, refusedEdits], ["removed", copy.refusedEdits]);
 });
@@ -149,8 +164,11 @@ test("damage and a failed save count as unsent edits", async context => {
   assert.equal((await state.sendStored(root))[0].error.code, "damaged");
 
   await mkdir(join(root, "full/typescript.store.new"), {recursive: true});
-  (await open("full")).edit(draft => draft.value.n++);
+  const copy = await open("full");
+  copy.edit(draft => draft.value.n++);
   await assert.rejects(state.clearStores(root), {code: "io_error"});
+  copy.edit(draft => draft.value.n++);
+  await assert.rejects(copy.close(), {code: "io_error"});
 });
 
 test("a missing folder has no stores, and Node needs a folder", async ({bob: {state}}) => {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -89,20 +89,34 @@ def _inspect_store(file: _StoreFile) -> _StoreReplay:
         return _replay_of(file) if exists else _StoreReplay()
 
 
-def _remove_stores(scope: _StoreScope, *, discard_unsent: bool) -> None:
-    """Checks all stores before it removes any. It locks one at a time, because a process can open only so many files.
+def _check_stores(
+    scope: _StoreScope, open_files: Mapping[_StoreFile, bool], *, discard_unsent: bool
+) -> list[_StoreFile]:
+    """Raises StoreError unless all stores can be removed, and returns the closed ones.
 
-    So it checks each store again before its removal. If another process has used one between the two checks, the call
-    fails after it has removed some of the others.
+    `open_files` has the stores of the caller's copies, and says whether each copy has pending edits.
     """
-    files = scope.find()
-    unsent = []
+    open_folders = {file.folder.resolve() for file in open_files}
+    files = [file for file in scope.find() if file.folder.resolve() not in open_folders]
+    unsent = [
+        file for file, has_edits in open_files.items()
+        if not discard_unsent and (has_edits or _has_unsent_edits(file, is_open=True))]
     for file in files:
         with _locking(file) as exists:
             if exists and not discard_unsent and _has_unsent_edits(file):
                 unsent.append(file)
     if unsent:
         raise _unsent_error(unsent)
+    return files
+
+
+def _remove_stores(scope: _StoreScope, *, discard_unsent: bool) -> None:
+    """Checks all stores before it removes any. It locks one at a time, because a process can open only so many files.
+
+    So it checks each store again before its removal. If another process has used one between the two checks, the call
+    fails after it has removed some of the others.
+    """
+    files = _check_stores(scope, {}, discard_unsent=discard_unsent)
     # A folder can be empty only after the stores within it are gone.
     for file in reversed(files):
         with _locking(file) as exists:
@@ -116,14 +130,14 @@ def _remove_stores(scope: _StoreScope, *, discard_unsent: bool) -> None:
                     file.folder.rmdir()
 
 
-def _has_unsent_edits(file: _StoreFile) -> bool:
-    """Raises StoreError if that is unknown."""
+def _has_unsent_edits(file: _StoreFile, *, is_open: bool = False) -> bool:
+    """Raises StoreError if that is unknown. It does not read the log that an open copy is writing."""
     if isinstance(file, _CollectionFile) or (file.owner is not None and file.owner["agent"] is None):
         return False
     try:
         if damaged := file.damaged_logs():
             raise file.error("store_damaged", f"has the damaged log {damaged[0].name}, which may have unsent edits")
-        return bool(_replay_of(file).edits)
+        return not is_open and bool(_replay_of(file).edits)
     except StoreError as error:
         if error.code == "store_failed":
             raise

@@ -128,7 +128,7 @@ export class ReadOnlyCopy<Value = Json> {
    *
    * The field is read-only while the copy is, or while the path has another kind of value. An absent or null value
    * shows as empty. A text that the schema refuses stays in the field, which is `:invalid` until the text is saved.
-   * Returns a function that unbinds the field.
+   * Returns a function that unbinds the field. Once this copy closes, another can bind the field without that call.
    */
   bindText(field: TextField, path: string, options: BindOptions = {}): () => void {
     const binding = new TextBinding(this.session, field, path, options);

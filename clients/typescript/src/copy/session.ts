@@ -102,8 +102,13 @@ export class CopySession implements Subscriber {
     return undefined;
   }
 
+  /** Whether it is neither closing nor stopped. */
+  get isActive(): boolean {
+    return !this.closing && !this.running.signal.aborted;
+  }
+
   get acceptsEdits(): boolean {
-    return this.agentId !== undefined && !this.closing && !this.running.signal.aborted;
+    return this.agentId !== undefined && this.isActive;
   }
 
   /** Whether the program is waiting for an edit. */
@@ -283,6 +288,12 @@ export class CopySession implements Subscriber {
 
   protected deliverRest(): Promise<void> {
     return this.catchUp(undefined);
+  }
+
+  /** Throws the refusals that `close` would throw. */
+  protected reportRefusals(): void {
+    if (this.inputRefusal) throw this.inputRefusal;
+    this.rejections.reportAll();
   }
 
   /** Waits for the work that `stop` has begun. */

@@ -15,7 +15,7 @@ from .._frozen import _ABSENT
 from .._live_copy import _LiveCopy
 from .._models import JSON
 from .._store_file import _store_folder, _StoreFile
-from .._store_folders import _inspect_store, _remove_stores, _StoreScope
+from .._store_folders import _check_stores, _inspect_store, _remove_stores, _StoreScope
 from .copy_lifecycle import _AsyncCopyLifecycle
 from .copy_registry import _AsyncCopyRegistry, _close_copies
 from .streams import _AsyncStreamingClient
@@ -37,10 +37,34 @@ async def _clear_stores(
 ) -> None:
     scope = _StoreScope(_store_folder(folder), swarm, frozenset([agent, None]))
     stores = _AsyncCopyRegistry.of(client).open_stores()
-    copies = await client._runtime.run_blocking(lambda: [copy for copy, file in stores.items() if scope.covers(file)])
+    run_blocking = client._runtime.run_blocking
+    covered = await run_blocking(lambda: {view: file for view, file in stores.items() if scope.covers(file)})
+    if not discard_unsent:
+        await _settle_copies([view for view in covered if isinstance(view, _AsyncCopyLifecycle)])
+    if covered:
+        open_files = {file: view._live.has_pending_edits for view, file in covered.items()}
+        await run_blocking(functools.partial(_check_stores, scope, open_files, discard_unsent=discard_unsent))
     with contextlib.suppress(EditRejected, StoreError) if discard_unsent else contextlib.nullcontext():
-        await _close_copies(copies)
-    await client._runtime.run_blocking(functools.partial(_remove_stores, scope, discard_unsent=discard_unsent))
+        await _close_copies(list(covered))
+    await run_blocking(functools.partial(_remove_stores, scope, discard_unsent=discard_unsent))
+
+
+async def _settle_copies(copies: list[_AsyncCopyLifecycle]) -> None:
+    """Sends the edits of the connected copies, and raises what closing would raise. It waits once for an outage."""
+    is_down = False
+    for copy in copies:
+        try:
+            if copy._live.has_pending_edits and not is_down:
+                await copy._synchronize(copy._patience, may_stay_offline=True)
+        except Exception as error:  # noqa: BLE001, because the edits then count as unsent
+            is_down = isinstance(error, (HubError, Unreachable)) and _is_transient(error)
+        # The call of `send_stored` reports on its own copies.
+        if copy._is_closing or (copy._store is not None and copy._store.file.is_brief):
+            continue
+        if copy._save_error is not None:
+            await copy._save()
+        if rejection := copy._take_rejection():
+            raise rejection
 
 
 class _AsyncStoreSender:

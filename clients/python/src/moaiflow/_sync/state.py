@@ -304,13 +304,15 @@ class StateReader(_ConflictReader):
 
         It covers the stores of this agent and the read-only stores, both of this swarm, at any depth. It leaves all
         other stores and files, and does not follow symbolic links. Refused edits are removed with their stores. Call
-        `send_stored` first to deliver the edits of closed copies.
+        `send_stored` first to deliver the edits of closed copies. Connected copies send theirs.
+
+        If it raises, it has closed and removed nothing, unless a store was edited or opened during the call.
 
         Raises:
             StoreError: With the code `store_unsent`, a store has unsent edits. With `store_damaged` or `store_too_new`,
                 it may have some. Pass `discard_unsent` to remove it anyway. With `store_locked`, another client or
-                process has a store open. The copies are then closed, but nothing is removed.
-            EditRejected: Closing a copy has reported a rejection, and `discard_unsent` is false. Nothing is removed.
+                process has a store open.
+            EditRejected: A copy has a rejection that no call has raised yet, and `discard_unsent` is false.
         """
         agent = self.agent if isinstance(self, State) else None
         _clear_stores(self._swarm.hub, self._swarm.name, agent, folder, discard_unsent=discard_unsent)

@@ -21,7 +21,7 @@ const NOTHING_TYPED = {
   caret: 0
 };
 
-const boundFields = new WeakSet<TextField>();
+const bindings = new WeakMap<TextField, TextBinding>();
 
 /** Keeps one field and one text of a copy equal. Its splices count in the field's value, which has no CR. */
 export class TextBinding {
@@ -57,8 +57,11 @@ export class TextBinding {
     this.field = checkField(field);
     checkPointer(path);
     session.throwUnlessReadable();
-    if (boundFields.has(field)) throw new TypeError("the field is already bound; unbind it first");
-    boundFields.add(field);
+    // A closed copy keeps its field read-only until now, so that nobody types a text that no copy saves.
+    const previous = bindings.get(field);
+    if (previous?.session.isActive) throw new TypeError("the field is already bound; unbind it first");
+    previous?.unbind();
+    bindings.set(field, this);
     this.lineEnds = new LineEnds(field.type === "textarea");
     this.input = new FieldInput(session, path, refusal => this.showRefusal(refusal));
     this.listen();
@@ -76,7 +79,7 @@ export class TextBinding {
     this.input.unbind();
     this.showRefusal(undefined);
     this.lock(false);
-    boundFields.delete(this.field);
+    bindings.delete(this.field);
   }
 
   private listen(): void {

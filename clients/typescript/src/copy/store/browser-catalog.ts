@@ -28,13 +28,26 @@ export class BrowserCatalog implements StoreCatalog {
   /** Tabs share a store, so a claim cannot keep them out. The removal checks that none has come. */
   async claim(store: string): Promise<{claim: StoreClaim, logs: LogData[]}|undefined> {
     const entries = await transactIfExists(store, entriesIn) ?? [];
-    const presences = await Promise.all(entries.map(entry => isPresent(entry.writer).catch(() => true)));
-    if (presences.includes(true)) return undefined;
-    const read = ({records}: Tables) =>
-        Promise.all(entries.map(async ({id}) => ({records: await resultOf<string[]>(records.getAll(recordsOf(id)))})));
-    const logs = await transactIfExists(store, read) ?? [];
+    if ((await orphansAmong(entries)).length < entries.length) return undefined;
+    const logs = await readLogs(store, entries);
     return {claim: {remove: () => remove(store, entries), release: async () => {}}, logs};
   }
+
+  async orphansOf(store: string): Promise<LogData[]> {
+    const entries = await transactIfExists(store, entriesIn) ?? [];
+    return readLogs(store, await orphansAmong(entries.filter(entry => entry.hasEdits)));
+  }
+}
+
+async function orphansAmong(entries: readonly LogEntry[]): Promise<LogEntry[]> {
+  const presences = await Promise.all(entries.map(entry => isPresent(entry.writer).catch(() => true)));
+  return entries.filter((_, index) => !presences[index]);
+}
+
+async function readLogs(store: string, entries: readonly LogEntry[]): Promise<LogData[]> {
+  const read = ({records}: Tables) =>
+      Promise.all(entries.map(async ({id}) => ({records: await resultOf<string[]>(records.getAll(recordsOf(id)))})));
+  return await transactIfExists(store, read) ?? [];
 }
 
 async function remove(store: string, seen: readonly LogEntry[]): Promise<"removed"|"in_use"> {

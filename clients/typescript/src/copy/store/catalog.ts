@@ -3,6 +3,8 @@ import type {OpenedLog} from "./log.js";
 
 /** The stores in a folder, or those in a browser whose names have a prefix. It uses the names of `canonicalName`. */
 export interface StoreCatalog {
+  /** Reads the logs that closed tabs have left in a store, even if it is in use. */
+  orphansOf?(store: string): Promise<LogData[]>;
   list(): Promise<string[]>;
   /** Whether a store with this name would be listed. */
   covers(store: string): boolean;

@@ -1,6 +1,6 @@
 import {abortable} from "../../abort.js";
 import {StoreError} from "../../errors.js";
-import {LocalStore} from "./local-store.js";
+import {LocalStore, StoreUser} from "./local-store.js";
 import {ClearReport, StoreSummary, UnsentEditsError} from "./reports.js";
 import {Finding, StoreSurvey, visitStores} from "./survey.js";
 
@@ -8,7 +8,8 @@ import {Finding, StoreSurvey, visitStores} from "./survey.js";
 export async function clearStores(
     survey: StoreSurvey, discardsUnsent: boolean, signal: AbortSignal|undefined): Promise<ClearReport[]> {
   signal?.throwIfAborted();
-  const errors = (await Promise.all(survey.localNames.map(name => closeCopies(survey, name, signal)))).flat();
+  if (!discardsUnsent) await checkBeforeClosing(survey, signal);
+  const errors = await forEachUser(survey, signal, session => session.close());
   // A copy could not save its edits, or the program has not heard of a rejection yet.
   if (errors.length > 0 && !discardsUnsent) throw errors[0];
 
@@ -17,8 +18,8 @@ export async function clearStores(
     const idle = findings.flatMap(finding => finding.state === "idle" ? [finding] : []);
     try {
       signal?.throwIfAborted();
-      const unsent = idle.map(({summary}) => summary).filter(mayHaveUnsentEdits);
-      if (unsent.length > 0 && !discardsUnsent) throw new UnsentEditsError(unsent);
+      // An edit can have arrived since the first check.
+      if (!discardsUnsent) throwIfUnsent(idle.map(({summary}) => summary));
       return await visitStores(findings, remove);
     } finally {
       await Promise.allSettled(idle.map(({claim}) => claim.release()));
@@ -26,19 +27,42 @@ export async function clearStores(
   });
 }
 
-/** Closes this client's copies, and waits for the others that are leaving. Returns the errors of `close`. */
-async function closeCopies(survey: StoreSurvey, name: string, signal: AbortSignal|undefined): Promise<unknown[]> {
-  // The turn comes after the openings that have begun.
-  const sessions = await LocalStore.inTurn(name, signal, async local => [...local.sessions]);
-  const closable = sessions.filter(session => {
-    return survey.owns(session.owner) && (session.isLeaving || session.belongsTo(survey.api));
-  });
-  const closings = await abortable(Promise.allSettled(closable.map(session => session.close())), signal);
-  return closings.flatMap(closing => closing.status === "rejected" ? [closing.reason] : []);
+/** Sends what the open copies can send, and throws every refusal that is known while they are still open. */
+async function checkBeforeClosing(survey: StoreSurvey, signal: AbortSignal|undefined): Promise<void> {
+  const errors =
+      await forEachUser(survey, signal, async session => session.isLeaving ? session.close() : session.settle?.());
+  if (errors.length > 0) throw errors[0];
+  const summarize = async (local: LocalStore) => {
+    const {holder} = local;
+    if (holder && isClosable(survey, holder)) return survey.inspectOpen(local.name, holder);
+    const finding = await survey.inspect(local);
+    if (finding?.state !== "idle") return undefined;
+    await finding.claim.release();
+    return finding.summary;
+  };
+  throwIfUnsent(await visitStores(await survey.list(), name => LocalStore.inTurn(name, signal, summarize)));
+  signal?.throwIfAborted();
 }
 
-function mayHaveUnsentEdits({pendingEdits, error}: StoreSummary): boolean {
-  return pendingEdits > 0 || error !== undefined;
+/** Runs `action` on this client's copies and collections, and on the others that are leaving. Returns its errors. */
+async function forEachUser(
+    survey: StoreSurvey, signal: AbortSignal|undefined,
+    action: (session: StoreUser) => Promise<void>): Promise<unknown[]> {
+  const outcomes = await Promise.all(survey.localNames.map(async name => {
+    // The turn comes after the openings that have begun.
+    const sessions = await LocalStore.inTurn(name, signal, async local => [...local.sessions]);
+    return abortable(Promise.allSettled(sessions.filter(session => isClosable(survey, session)).map(action)), signal);
+  }));
+  return outcomes.flat().flatMap(outcome => outcome.status === "rejected" ? [outcome.reason] : []);
+}
+
+function isClosable(survey: StoreSurvey, session: StoreUser): boolean {
+  return survey.owns(session.owner) && (session.isLeaving || session.belongsTo(survey.api));
+}
+
+function throwIfUnsent(summaries: readonly StoreSummary[]): void {
+  const unsent = summaries.filter(({pendingEdits, error}) => pendingEdits > 0 || error !== undefined);
+  if (unsent.length > 0) throw new UnsentEditsError(unsent);
 }
 
 async function remove(finding: Finding): Promise<ClearReport> {

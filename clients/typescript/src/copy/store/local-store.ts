@@ -1,7 +1,7 @@
 import {abortable, sleep} from "../../abort.js";
 import type {Api} from "../../api.js";
 import {isNode, nodeModule} from "../../platform/node-modules.js";
-import type {AnyOwner} from "./format.js";
+import type {AnyOwner, RefusedEdit} from "./format.js";
 
 /** A copy or a collection that has a store. */
 export interface StoreUser {
@@ -12,7 +12,12 @@ export interface StoreUser {
   readonly isLeaving: boolean;
   /** Resolves once it has stopped, and has released its store. */
   readonly gone: Promise<unknown>;
+  /** Only a copy has edits. */
+  readonly unsentEdits?: number;
+  readonly refusedEdits?: readonly RefusedEdit[];
   belongsTo(api: Api): boolean;
+  /** Sends the edits if it is connected, and throws what `close` would throw, but stays open. */
+  settle?(): Promise<void>;
   connectAfter?(predecessors: readonly StoreUser[]): void;
   /** Makes a leaving user release its store soon. */
   handOver(): Promise<unknown>;

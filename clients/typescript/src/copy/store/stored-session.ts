@@ -43,6 +43,8 @@ export class StoredSession extends CopySession implements StoreUser {
   private endOpening: (() => void)|undefined;
   /** Set while the copy delivers the edits of closed tabs. */
   private adopting: Promise<void>|undefined;
+  /** The copy that delivers a closed tab's edits at the moment. */
+  private orphan: StoredSession|undefined;
   private isOrphan = false;
   private released: Promise<void>|undefined;
 
@@ -57,8 +59,8 @@ export class StoredSession extends CopySession implements StoreUser {
     this.gone = this.stopped.then(() => Promise.allSettled([this.released, this.leaving, this.adopting]));
   }
 
-  get isActive(): boolean {
-    return this.acceptsEdits;
+  get unsentEdits(): number {
+    return this.state.pending.length + (this.orphan?.unsentEdits ?? 0);
   }
 
   get isLeaving(): boolean {
@@ -67,6 +69,13 @@ export class StoredSession extends CopySession implements StoreUser {
 
   belongsTo({transport}: Api): boolean {
     return transport === this.api.transport;
+  }
+
+  async settle(): Promise<void> {
+    for (const input of this.inputs) input.retry();
+    if (this.unsentEdits > 0 || this.adopting) await this.deliverRest();
+    if (this.isActive) await this.save();
+    if (this.isActive) this.reportRefusals();
   }
 
   closeWithoutSending(): Promise<void> {
@@ -254,6 +263,7 @@ export class StoredSession extends CopySession implements StoreUser {
     const other =
         new StoredSession(this.api, this.owner, orphan.log, await readContents(orphan, this.owner), this.create);
     other.isOrphan = true;
+    this.orphan = other;
     const scope = new Scope(this.running.signal, other.running.signal);
     try {
       if (other.state.pending.length > 0) {
@@ -269,6 +279,7 @@ export class StoredSession extends CopySession implements StoreUser {
       if (other.refusedEdits.length > 0) this.status.notify();
     } finally {
       scope.dispose();
+      this.orphan = undefined;
       other.stop(other.closed);
       await other.release();
     }

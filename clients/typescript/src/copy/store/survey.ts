@@ -4,10 +4,10 @@ import type {Json} from "../../json.js";
 import {isNode} from "../../platform/node-modules.js";
 import {freeze} from "../values/frozen.js";
 import {BrowserCatalog} from "./browser-catalog.js";
-import type {StoreCatalog, StoreClaim} from "./catalog.js";
+import type {LogData, StoreCatalog, StoreClaim} from "./catalog.js";
 import {FolderCatalog} from "./folder-catalog.js";
 import type {AnyOwner, RefusedEdit, StoreOwner} from "./format.js";
-import {canonicalName, LocalStore} from "./local-store.js";
+import {canonicalName, LocalStore, StoreUser} from "./local-store.js";
 import {replay} from "./reading.js";
 import type {StoreSummary} from "./reports.js";
 
@@ -71,23 +71,39 @@ export class StoreSurvey {
       if (!claimed) return {state: "in_use", summary: summaryOf(store, owner)};
       if (owner.kind === "collection")
         return {state: "idle", summary: summaryOf(store, owner), owner, claim: claimed.claim};
-      const label = `the store "${store}"`;
-      const logs = claimed.logs.map(log => replay(label, log, owner as StoreOwner));
-      const refused = logs.flatMap(({contents}) => [...contents.refused.values()]) as unknown as Json;
-      const isDamaged = logs.some(log => log.isDamaged);
-      const summary = {
-        ...summaryOf(store, owner),
-        pendingEdits: logs.reduce((sum, {contents}) => sum + contents.edits.size, 0),
-        refusedEdits: freeze(refused, this.api.transport.exactFloats) as unknown as RefusedEdit[],
-        error: isDamaged ? new StoreError("damaged", `${label} is damaged; open its copy to repair it`) : undefined,
-      };
-      return {state: "idle", summary, owner, claim: claimed.claim};
+      return {state: "idle", summary: this.summarize(store, owner, claimed.logs), owner, claim: claimed.claim};
     } catch (cause) {
       await claimed?.claim.release();
       const message = `cannot read the store "${store}": ${String(cause)}`;
       const error = cause instanceof StoreError ? cause : new StoreError("io_error", message, {cause});
       return {state: "unreadable", summary: {...summaryOf(store, owner), error}};
     }
+  }
+
+  /** Counts the edits of a store that this client has open, including those that closed tabs have left in it. */
+  async inspectOpen(store: string, holder: StoreUser): Promise<StoreSummary> {
+    const {owner} = holder;
+    if (owner.kind === "collection") return summaryOf(store, owner);
+    const orphans = await this.catalog.orphansOf?.(store).catch((cause: unknown) => {
+      throw new StoreError("io_error", `cannot read the store "${store}": ${String(cause)}`, {cause});
+    });
+    const left = this.summarize(store, owner, orphans ?? []);
+    const {unsentEdits = 0, refusedEdits = []} = holder;
+    const pendingEdits = unsentEdits + left.pendingEdits;
+    return {...left, pendingEdits, refusedEdits: [...refusedEdits, ...left.refusedEdits]};
+  }
+
+  private summarize(store: string, owner: StoreOwner, data: readonly LogData[]): StoreSummary {
+    const label = `the store "${store}"`;
+    const logs = data.map(log => replay(label, log, owner));
+    const refused = logs.flatMap(({contents}) => [...contents.refused.values()]) as unknown as Json;
+    const isDamaged = logs.some(log => log.isDamaged);
+    return {
+      ...summaryOf(store, owner),
+      pendingEdits: logs.reduce((sum, {contents}) => sum + contents.edits.size, 0),
+      refusedEdits: freeze(refused, this.api.transport.exactFloats) as unknown as RefusedEdit[],
+      error: isDamaged ? new StoreError("damaged", `${label} is damaged; open its copy to repair it`) : undefined,
+    };
   }
 }
 
