@@ -60,7 +60,7 @@ class AsyncTransaction:
     part that the function has not changed or edited.
     """
 
-    def __init__(self, swarm: AsyncSwarm, patience: float | None, *, completes_task: bool) -> None:
+    def __init__(self, swarm: AsyncSwarm, patience: float | None, *, completes_task: bool = False) -> None:
         self._swarm = swarm
         self._patience = patience
         self._calls = _AsyncCalls()
