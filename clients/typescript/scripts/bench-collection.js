@@ -1,18 +1,29 @@
-// Follows a collection for Tools/bench/live-collections. Prints its CPU seconds when open, and after each change.
+// Measures what one changed row costs a collection, from the event's text to its store's record.
 
-import {Hub} from "../dist/index.js";
+import {RowRecorder} from "../dist/collection/records.js";
+import {RowTable} from "../dist/collection/rows.js";
+import {freeze} from "../dist/copy/values/frozen.js";
+import {parseEvent} from "../dist/transport/stream.js";
 
-const [url, prefix] = process.argv.slice(2);
-const tickets = await new Hub(url).swarm().state.collection(prefix, {fields: ["subject", "status"]});
+const CHANGES = 50_000;
 
-function report() {
-  // A program would read the rows after each change.
-  if (tickets.rows.size === 0) throw new Error(`there are no rows under ${prefix}`);
-  const {user, system} = process.cpuUsage();
-  console.log((user + system) / 1e6);
+function measure(count) {
+  const rowAt = n => [`tickets/${n * 7919 % count}`, {subject: `Where is order ${n}?`, status: "open"}];
+  const eventOf = rows => JSON.stringify({cursor: "0123456789abcdef-1", rows: Object.fromEntries(rows)});
+  const table = new RowTable(row => freeze(row, false));
+  const recorder = new RowRecorder(table, {kind: "collection"}, {source: "state"});
+  const time = events => {
+    const started = performance.now();
+    for (const event of events) {
+      recorder.noteChanges(table.apply(parseEvent(event, true)));
+      recorder.next();
+    }
+    return performance.now() - started;
+  };
+  const openingMs = time([eventOf(Array.from({length: count}, (_, n) => rowAt(n)))]);
+  const changesMs = time(Array.from({length: CHANGES}, (_, n) => eventOf([rowAt(count + n)])));
+  return `${count} rows: opening ${openingMs.toFixed(1)} ms, change ${(1000 * changesMs / CHANGES).toFixed(1)} µs`;
 }
 
-tickets.subscribe(report);
-report();
-// The benchmark ends this process.
-setTimeout(() => tickets.close(), 600_000);
+measure(1000);
+for (const count of [100, 10_000, 100, 10_000]) console.log(measure(count));

@@ -2,7 +2,7 @@ import {waitAtMost} from "../../abort.js";
 import {entriesIn, forgetInTab, LogEntry, recordsOf} from "./browser-log.js";
 import type {LogData, StoreCatalog, StoreClaim} from "./catalog.js";
 import {Database, DatabaseMissing, NAME_PREFIX, resultOf, Tables} from "./database.js";
-import type {StoreOwner} from "./format.js";
+import type {AnyOwner} from "./format.js";
 import {isPresent} from "./presence.js";
 
 /** A frozen tab can delay the deletion of a database, which is already empty by then. */
@@ -21,20 +21,33 @@ export class BrowserCatalog implements StoreCatalog {
     return store.startsWith(this.prefix);
   }
 
-  ownerOf(store: string): Promise<StoreOwner|undefined> {
-    return transactIfExists(store, ({owner}) => resultOf<StoreOwner|undefined>(owner.get(0)));
+  ownerOf(store: string): Promise<AnyOwner|undefined> {
+    return transactIfExists(store, ({owner}) => resultOf<AnyOwner|undefined>(owner.get(0)));
   }
 
   /** Tabs share a store, so a claim cannot keep them out. The removal checks that none has come. */
   async claim(store: string): Promise<{claim: StoreClaim, logs: LogData[]}|undefined> {
     const entries = await transactIfExists(store, entriesIn) ?? [];
-    const presences = await Promise.all(entries.map(entry => isPresent(entry.writer).catch(() => true)));
-    if (presences.includes(true)) return undefined;
-    const read = ({records}: Tables) =>
-        Promise.all(entries.map(async ({id}) => ({records: await resultOf<string[]>(records.getAll(recordsOf(id)))})));
-    const logs = await transactIfExists(store, read) ?? [];
+    if ((await orphansAmong(entries)).length < entries.length) return undefined;
+    const logs = await readLogs(store, entries);
     return {claim: {remove: () => remove(store, entries), release: async () => {}}, logs};
   }
+
+  async orphansOf(store: string): Promise<LogData[]> {
+    const entries = await transactIfExists(store, entriesIn) ?? [];
+    return readLogs(store, await orphansAmong(entries.filter(entry => entry.hasEdits)));
+  }
+}
+
+async function orphansAmong(entries: readonly LogEntry[]): Promise<LogEntry[]> {
+  const presences = await Promise.all(entries.map(entry => isPresent(entry.writer).catch(() => true)));
+  return entries.filter((_, index) => !presences[index]);
+}
+
+async function readLogs(store: string, entries: readonly LogEntry[]): Promise<LogData[]> {
+  const read = ({records}: Tables) =>
+      Promise.all(entries.map(async ({id}) => ({records: await resultOf<string[]>(records.getAll(recordsOf(id)))})));
+  return await transactIfExists(store, read) ?? [];
 }
 
 async function remove(store: string, seen: readonly LogEntry[]): Promise<"removed"|"in_use"> {

@@ -9,13 +9,14 @@ import {Committed, CopyState} from "../state/copy-state.js";
 import type {CopyStatus} from "../status.js";
 import type {RefusedEdit, StoreOwner} from "./format.js";
 import {Ledger} from "./ledger.js";
+import type {StoreUser} from "./local-store.js";
 import {LogAdopted, Orphan, StoreLog} from "./log.js";
 import {Contents, readContents} from "./reading.js";
 import {Recorder} from "./recorder.js";
 import {Saver} from "./saver.js";
 
 /** How long an opening waits for a silent hub, before the program gets the stored value. */
-const OPENING_WAIT_MS = 2000;
+export const OPENING_WAIT_MS = 2000;
 /** How long a closing copy may still deliver its edits, once the next copy waits for its store. */
 const HANDOVER_WAIT_MS = 500;
 const MAX_REFUSED_EDITS = 10_000;
@@ -26,7 +27,7 @@ export type KeyCreation = (value: Json, signal: AbortSignal) => Promise<void>;
 const thisMoment = () => ({now: performance.now(), wallMs: Date.now()});
 
 /** The life of a copy that saves its state, and therefore needs no hub to open, edit or close. */
-export class StoredSession extends CopySession {
+export class StoredSession extends CopySession implements StoreUser {
   override readonly isStored = true;
   /** Resolves once the copy has stopped, has released its store, and has told the hub. */
   readonly gone: Promise<unknown>;
@@ -42,6 +43,8 @@ export class StoredSession extends CopySession {
   private endOpening: (() => void)|undefined;
   /** Set while the copy delivers the edits of closed tabs. */
   private adopting: Promise<void>|undefined;
+  /** The copy that delivers a closed tab's edits at the moment. */
+  private orphan: StoredSession|undefined;
   private isOrphan = false;
   private released: Promise<void>|undefined;
 
@@ -56,7 +59,10 @@ export class StoredSession extends CopySession {
     this.gone = this.stopped.then(() => Promise.allSettled([this.released, this.leaving, this.adopting]));
   }
 
-  /** Whether the copy will release its store without a further call of the program. */
+  get unsentEdits(): number {
+    return this.state.pending.length + (this.orphan?.unsentEdits ?? 0);
+  }
+
   get isLeaving(): boolean {
     return !this.acceptsEdits || this.isTemporary;
   }
@@ -65,13 +71,20 @@ export class StoredSession extends CopySession {
     return transport === this.api.transport;
   }
 
+  async settle(): Promise<void> {
+    for (const input of this.inputs) input.retry();
+    if (this.unsentEdits > 0 || this.adopting) await this.deliverRest();
+    if (this.isActive) await this.save();
+    if (this.isActive) this.reportRefusals();
+  }
+
   closeWithoutSending(): Promise<void> {
     this.stop(this.closed);
     return this.close();
   }
 
   /** Earlier copies of the store may have this copy's ID, so the hub must suspend them before it opens this one. */
-  connectAfter(predecessors: readonly StoredSession[]): void {
+  connectAfter(predecessors: readonly StoreUser[]): void {
     this.predecessorsGone = Promise.all(predecessors.map(session => session.gone));
   }
 
@@ -250,6 +263,7 @@ export class StoredSession extends CopySession {
     const other =
         new StoredSession(this.api, this.owner, orphan.log, await readContents(orphan, this.owner), this.create);
     other.isOrphan = true;
+    this.orphan = other;
     const scope = new Scope(this.running.signal, other.running.signal);
     try {
       if (other.state.pending.length > 0) {
@@ -265,6 +279,7 @@ export class StoredSession extends CopySession {
       if (other.refusedEdits.length > 0) this.status.notify();
     } finally {
       scope.dispose();
+      this.orphan = undefined;
       other.stop(other.closed);
       await other.release();
     }

@@ -4,10 +4,10 @@ import type {Json} from "../../json.js";
 import {isNode} from "../../platform/node-modules.js";
 import {freeze} from "../values/frozen.js";
 import {BrowserCatalog} from "./browser-catalog.js";
-import type {StoreCatalog, StoreClaim} from "./catalog.js";
+import type {LogData, StoreCatalog, StoreClaim} from "./catalog.js";
 import {FolderCatalog} from "./folder-catalog.js";
-import type {RefusedEdit, StoreOwner} from "./format.js";
-import {canonicalName, LocalStore} from "./local-store.js";
+import type {AnyOwner, RefusedEdit, StoreOwner} from "./format.js";
+import {canonicalName, LocalStore, StoreUser} from "./local-store.js";
 import {replay} from "./reading.js";
 import type {StoreSummary} from "./reports.js";
 
@@ -18,7 +18,7 @@ const MAX_CONCURRENT_STORES = 16;
 export interface IdleStore {
   state: "idle";
   summary: StoreSummary;
-  owner: StoreOwner;
+  owner: AnyOwner;
   claim: StoreClaim;
 }
 
@@ -29,7 +29,9 @@ export class StoreSurvey {
   private readonly catalog: StoreCatalog;
 
   /** @param place A folder in Node, and a prefix of names in a browser. */
-  constructor(readonly api: Api, private readonly agent: string, private readonly place: string) {
+  constructor(
+      readonly api: Api, private readonly agent: string, private readonly place: string,
+      private readonly scope: "copies"|"all") {
     if (typeof place !== "string" || (isNode() && place === "")) {
       throw new TypeError(isNode() ? "pass the folder that contains the stores" : "the prefix must be a string");
     }
@@ -49,8 +51,9 @@ export class StoreSurvey {
     return [...new Set([...names, ...this.localNames])].sort();
   }
 
-  owns({swarm, agent}: StoreOwner): boolean {
-    return swarm === this.api.swarm && agent === this.agent;
+  owns({swarm, agent, kind}: AnyOwner): boolean {
+    if (kind !== "collection") return swarm === this.api.swarm && agent === this.agent;
+    return this.scope === "all" && (swarm ?? this.api.swarm) === this.api.swarm && (agent || this.agent) === this.agent;
   }
 
   /**
@@ -59,24 +62,16 @@ export class StoreSurvey {
    */
   async inspect(local: LocalStore): Promise<Finding|undefined> {
     const {name: store, holder} = local;
-    let owner: StoreOwner|undefined;
+    let owner: AnyOwner|undefined;
     let claimed;
     try {
       owner = holder?.owner ?? await this.catalog.ownerOf(store);
       if (!owner || !this.owns(owner)) return undefined;
       claimed = holder ? undefined : await this.catalog.claim(store);
       if (!claimed) return {state: "in_use", summary: summaryOf(store, owner)};
-      const label = `the store "${store}"`;
-      const logs = claimed.logs.map(log => replay(label, log, owner as StoreOwner));
-      const refused = logs.flatMap(({contents}) => [...contents.refused.values()]) as unknown as Json;
-      const isDamaged = logs.some(log => log.isDamaged);
-      const summary = {
-        ...summaryOf(store, owner),
-        pendingEdits: logs.reduce((sum, {contents}) => sum + contents.edits.size, 0),
-        refusedEdits: freeze(refused, this.api.transport.exactFloats) as unknown as RefusedEdit[],
-        error: isDamaged ? new StoreError("damaged", `${label} is damaged; open its copy to repair it`) : undefined,
-      };
-      return {state: "idle", summary, owner, claim: claimed.claim};
+      if (owner.kind === "collection")
+        return {state: "idle", summary: summaryOf(store, owner), owner, claim: claimed.claim};
+      return {state: "idle", summary: this.summarize(store, owner, claimed.logs), owner, claim: claimed.claim};
     } catch (cause) {
       await claimed?.claim.release();
       const message = `cannot read the store "${store}": ${String(cause)}`;
@@ -84,9 +79,35 @@ export class StoreSurvey {
       return {state: "unreadable", summary: {...summaryOf(store, owner), error}};
     }
   }
+
+  /** Counts the edits of a store that this client has open, including those that closed tabs have left in it. */
+  async inspectOpen(store: string, holder: StoreUser): Promise<StoreSummary> {
+    const {owner} = holder;
+    if (owner.kind === "collection") return summaryOf(store, owner);
+    const orphans = await this.catalog.orphansOf?.(store).catch((cause: unknown) => {
+      throw new StoreError("io_error", `cannot read the store "${store}": ${String(cause)}`, {cause});
+    });
+    const left = this.summarize(store, owner, orphans ?? []);
+    const {unsentEdits = 0, refusedEdits = []} = holder;
+    const pendingEdits = unsentEdits + left.pendingEdits;
+    return {...left, pendingEdits, refusedEdits: [...refusedEdits, ...left.refusedEdits]};
+  }
+
+  private summarize(store: string, owner: StoreOwner, data: readonly LogData[]): StoreSummary {
+    const label = `the store "${store}"`;
+    const logs = data.map(log => replay(label, log, owner));
+    const refused = logs.flatMap(({contents}) => [...contents.refused.values()]) as unknown as Json;
+    const isDamaged = logs.some(log => log.isDamaged);
+    return {
+      ...summaryOf(store, owner),
+      pendingEdits: logs.reduce((sum, {contents}) => sum + contents.edits.size, 0),
+      refusedEdits: freeze(refused, this.api.transport.exactFloats) as unknown as RefusedEdit[],
+      error: isDamaged ? new StoreError("damaged", `${label} is damaged; open its copy to repair it`) : undefined,
+    };
+  }
 }
 
-function summaryOf(store: string, owner: StoreOwner|undefined): StoreSummary {
+function summaryOf(store: string, owner: AnyOwner|undefined): StoreSummary {
   return {store, key: owner?.key, type: owner?.kind, pendingEdits: 0, refusedEdits: [], error: undefined};
 }
 
