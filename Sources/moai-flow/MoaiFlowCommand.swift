@@ -80,6 +80,7 @@ struct MoaiFlowCommand: AsyncParsableCommand {
         try SandboxRelay.main(Array(CommandLine.arguments.dropFirst(2)))
       }
       OpenFileLimit.raise(to: 1_024)
+      FreeMemory.adaptToResourceLimits()
       try requireReadableArguments()
       try requireKnownTopic()
       var command = try parseArguments()

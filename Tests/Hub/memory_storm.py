@@ -82,7 +82,7 @@ class Storm:
             return
         me = {"agent_id": "app"}
         for number in range(8):
-            value = rng.choice(SHAPES)(rng.randrange(self.memory // 2_000, self.memory // 500))
+            value = rng.choice(SHAPES)(rng.randrange(self.memory // 5_000, self.memory // 700))
             key = f"state/k{number}"
             self.call(*rng.choice([
                 ("PUT", f"{name}/{key}", me | {"value": value}),
@@ -98,7 +98,7 @@ class Storm:
                 ("POST", f"{name}/tasks/claim", me | {"lease_ms": 1_000}),
             ]))
         mark = rng.getrandbits(40)
-        if self.call("PUT", f"{name}/state/mark", me | {"value": mark})[0] == 200:
+        if self.call("PUT", f"{name}/state/mark", me | {"value": mark})[0] in (200, 201):
             self.marks[name] = mark
         found = re.search(rf'moai_flow_swarm_memory_bytes{{swarm="{name}"}} (\d+)', self.call("GET", "/metrics")[1].decode())
         self.sizes[name] = int(found[1]) if found else 0
@@ -134,18 +134,21 @@ class Storm:
         while not is_over.wait(0.05):
             start = time.monotonic()
             status, text = self.call("POST", "default/state/n/ops", {"agent_id": "app", "ops": [{"op": "increment", "by": 1}]})
-            assert status == 200, text
+            assert status in (200, 201), text
             self.waits.append(time.monotonic() - start)
             self.increments += 1
             assert json.loads(self.call("GET", "default/state/n")[1])["value"] == self.increments
 
     def disturb(self, rng, is_over, stalls):
         readers = collections.deque()
-        while not is_over.wait(0.2):
+        while not is_over.wait(3 if stalls else 0.2):
             if names := list(self.marks):
                 name = rng.choice(rng.choice([names, names[-3:]]))
-                readers.append((time.monotonic(), self.stall(rng, name))) if stalls else self.read(rng, name)
-            while readers and readers[0][0] < time.monotonic() - 10:
+                if stalls:
+                    readers.extend((time.monotonic(), self.stall(rng, name)) for _ in range(15))
+                else:
+                    self.read(rng, name)
+            while readers and readers[0][0] < time.monotonic() - 6:
                 readers.popleft()[1].close()
         for _, reader in readers:
             reader.close()

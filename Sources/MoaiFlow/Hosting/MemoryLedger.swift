@@ -15,8 +15,10 @@ package struct MemoryNeed: Sendable, Equatable {
 /// The process's use is measured, and comes in as `room`. The ledger adds what it has promised to work that has not
 /// allocated it yet.
 package struct MemoryLedger: Sendable {
-  package enum Purpose: Sendable, CaseIterable {
-    /// Opening a swarm, or handling a write.
+  package enum Purpose: Sendable {
+    /// Handling a request's body. Its promise lasts while the request waits for ``work``.
+    case body
+    /// Opening a swarm, or merging into a document.
     case work
     /// Reading history.
     case replay
@@ -85,7 +87,9 @@ package struct MemoryLedger: Sendable {
     }
     promise(0, to: claim)
     guard need.least <= capacity / 5 * 4 else { return .tooLarge }
-    if queue.isEmpty, isWithinShare((claim, need)), need.most <= available(to: (claim, need), room: room()) {
+    if queue.isEmpty, isWithinShare((claim, need)),
+      need.most <= available(to: (claim, need), hasBegun: peak(of: claim) > 0, room: room())
+    {
       promise(need.most, to: claim)
       return .granted
     }
@@ -101,10 +105,16 @@ package struct MemoryLedger: Sendable {
     var granted: [Claim] = []
     var withUnsentOutput: Set<SwarmName?> = []
     var holdsBackLargeWork = false
+    var parked = parkedBodies
+    let begun = Set(parked.keys)
+    func hasBegun(_ claim: Claim) -> Bool {
+      peak(of: claim) > 0 || claim.purpose == .work && begun.contains(claim.swarm)
+    }
+    func rank(_ claim: Claim) -> (Int, Int) { (hasBegun(claim) ? 0 : 1, shares[claim.swarm]?.all ?? 0) }
     isBlocked = false
-    for request in queue.sorted(by: { rank(of: $0.claim) < rank(of: $1.claim) }) {
+    for request in queue.sorted(by: { rank($0.claim) < rank($1.claim) }) {
       let (claim, need) = request
-      let isNew = peak(of: claim) == 0
+      let isNew = !hasBegun(claim)
       guard isWithinShare(request) else {
         withUnsentOutput.insert(claim.swarm)
         continue
@@ -112,9 +122,12 @@ package struct MemoryLedger: Sendable {
       // Its result would only wait behind the swarm's other responses, and hold memory meanwhile.
       if isNew, claim.purpose == .replay, withUnsentOutput.contains(claim.swarm) { continue }
       if isNew, need.most > smallBytes, holdsBackLargeWork { continue }
-      let free = available(to: request, room: room)
-      if need.most <= free || isExhausted && need.least <= free && !hasLargePromises(beside: claim.swarm) {
+      // Requests that wait for each other's promises would all time out, so one of them goes first.
+      let others = isNew ? [:] : parked.filter { $0.key != claim.swarm }
+      let free = available(to: request, hasBegun: !isNew, room: room) + others.values.reduce(0, +)
+      if need.most <= free || isExhausted && need.least <= free && !hasLargePromises(beside: claim.swarm, others) {
         promise(min(need.most, free), to: claim)
+        parked[claim.swarm] = nil
         granted.append(claim)
       } else {
         isBlocked = true
@@ -169,11 +182,18 @@ package struct MemoryLedger: Sendable {
     shares[claim.swarm] = share.all == 0 ? nil : share
   }
 
-  private func rank(of claim: Claim) -> (Int, Int) { (peak(of: claim) > 0 ? 0 : 1, shares[claim.swarm]?.all ?? 0) }
+  /// The promises of the bodies whose swarm has work waiting. They allocate nothing until that work starts.
+  private var parkedBodies: [SwarmName?: Int] {
+    let waiting = Set(queue.lazy.filter { $0.claim.purpose == .work }.map(\.claim.swarm))
+    guard !waiting.isEmpty else { return [:] }
+    return holdings.reduce(into: [:]) { parked, holding in
+      guard holding.key.purpose == .body, waiting.contains(holding.key.swarm) else { return }
+      parked[holding.key.swarm, default: 0] += holding.value.promised
+    }
+  }
 
-  private func available(to request: Request, room: Int) -> Int {
-    let usesHeadroom = request.need.most <= smallBytes || peak(of: request.claim) > 0
-    return room - promised - (usesHeadroom ? 0 : headroom)
+  private func available(to request: Request, hasBegun: Bool, room: Int) -> Int {
+    room - promised - (hasBegun || request.need.most <= smallBytes ? 0 : headroom)
   }
 
   /// Clients decide how long output stays, so it has a bound of its own. Each swarm can always send one response.
@@ -182,7 +202,7 @@ package struct MemoryLedger: Sendable {
     return own + request.need.most <= capacity / 5 && output + request.need.most <= capacity / 3
   }
 
-  private func hasLargePromises(beside swarm: SwarmName?) -> Bool {
-    holdings.contains { $0.key.swarm != swarm && $0.value.promised > smallBytes }
+  private func hasLargePromises(beside swarm: SwarmName?, _ parked: [SwarmName?: Int]) -> Bool {
+    holdings.contains { $0.key.swarm != swarm && parked[$0.key.swarm] == nil && $0.value.promised > smallBytes }
   }
 }

@@ -13,13 +13,35 @@ package enum FreeMemory {
     _ = unsafeBitCast(symbol, to: (@convention(c) (Int) -> Int32).self)(0)
   }
 
-  /// Makes all later threads allocate from one heap.
+  /// Keeps the address space close to the memory in use, if `RLIMIT_DATA` or `RLIMIT_AS` limits it.
   ///
-  /// A resource limit counts the free parts of each heap, although other threads cannot use them.
-  static func shareOneHeap() {
-    guard let symbol = dlsym(dlopen(nil, RTLD_LAZY), "mallopt") else { return }
-    let arenaLimit: Int32 = -8  // M_ARENA_MAX
-    _ = unsafeBitCast(symbol, to: (@convention(c) (Int32, Int32) -> Int32).self)(arenaLimit, 1)
+  /// Those limits also count unused stacks and the free parts of each heap. Call this before any other thread starts,
+  /// because a thread keeps its heap.
+  package static func adaptToResourceLimits() {
+    #if canImport(Glibc)
+      let isLimited = [RLIMIT_DATA, RLIMIT_AS].contains { resource in
+        var limit = rlimit()
+        return getrlimit(__rlimit_resource_t(resource.rawValue), &limit) == 0 && limit.rlim_cur != .max
+      }
+      guard isLimited else { return }
+      let program = dlopen(nil, RTLD_LAZY)
+      if let symbol = dlsym(program, "mallopt") {
+        let setOption = unsafeBitCast(symbol, to: (@convention(c) (Int32, Int32) -> Int32).self)
+        _ = setOption(-8, 1)  // M_ARENA_MAX
+        // A fixed M_MMAP_THRESHOLD gives each large block its own mapping, so that it leaves no hole in the heap.
+        _ = setOption(-3, 128 << 10)
+      }
+      guard let symbol = dlsym(program, "pthread_setattr_default_np") else { return }
+      let attributes = UnsafeMutablePointer<pthread_attr_t>.allocate(capacity: 1)
+      pthread_attr_init(attributes)
+      defer {
+        pthread_attr_destroy(attributes)
+        attributes.deallocate()
+      }
+      // The default is 8 MiB. On macOS, the same code runs with 512 KiB.
+      pthread_attr_setstacksize(attributes, 2 << 20)
+      _ = unsafeBitCast(symbol, to: (@convention(c) (UnsafeRawPointer) -> Int32).self)(attributes)
+    #endif
   }
 
   /// Runs until the task is cancelled.

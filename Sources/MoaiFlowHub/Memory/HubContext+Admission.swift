@@ -55,7 +55,7 @@ extension HubContext {
       // Other swarms close first, because this one would have to open again.
       if bytes > memory.gauge.room { swarms.pins.keep(swarm, forMilliseconds: 2_000) }
     }
-    let reservation = memory.account.reservation(for: .work, of: swarm)
+    let reservation = memory.account.reservation(for: .body, of: swarm)
     try await reservation.reserve(MemoryNeed(bytes))
     return reservation
   }

@@ -26,9 +26,6 @@ final class HubMemory: Sendable {
     guard let gauge = MemoryGauge(MemoryLimit.all(configuration)) else { return nil }
     self.gauge = gauge
     account = MemoryAccount(gauge)
-    if configuration.ownsProcess, gauge.limits.contains(where: { [.dataSegment, .addressSpace].contains($0.source) }) {
-      FreeMemory.shareOneHeap()
-    }
   }
 
   var pressure: MemoryPressure {

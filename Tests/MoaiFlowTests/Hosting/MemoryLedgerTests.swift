@@ -37,6 +37,14 @@ import Testing
     #expect(verdict == .tooLarge && !ledger.hasWaiters)
   }
 
+  @Test mutating func requestsThatHoldPromisesOpenTheirSwarmsOneAtATime() throws {
+    _ = [request(400, for: try claim(1, "a", .body)), request(400, for: try claim(2, "b", .body))]
+    let first = try claim(4, "a")
+    _ = [request(300, for: try claim(3, "c", .replay)), request(300, for: first), request(300, for: try claim(5, "b"))]
+    let granted = ledger.admit(room: 900, isExhausted: false)
+    #expect(granted == [first])
+  }
+
   @Test mutating func slowReadersDelayOnlyTheirOwnSwarm() throws {
     for id in 1...50 { _ = request(100, for: try claim(id, "noisy", .output)) }
     let (response, write) = (try claim(51, "quiet", .output), try claim(52, "quiet"))
@@ -63,7 +71,7 @@ import Testing
       var room: Int { 900 - allocated.values.reduce(0, +) }
       while sizes.count < 40 || !running.isEmpty {
         if sizes.count < 40, running.isEmpty || Bool.random(using: &random) {
-          let purpose = try #require(MemoryLedger.Purpose.allCases.randomElement(using: &random))
+          let purpose = try #require([MemoryLedger.Purpose.work, .replay, .output].randomElement(using: &random))
           let next = try claim(sizes.count, "s\(Int.random(in: 0..<4, using: &random))", purpose)
           let bytes = Int.random(in: 1...(Bool.random(using: &random) ? 30 : 800), using: &random)
           sizes[next] = bytes

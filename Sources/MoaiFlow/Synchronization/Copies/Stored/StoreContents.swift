@@ -111,6 +111,8 @@ extension CopyLink {
   fileprivate func closeStores(of agent: AgentID, in folders: Set<String>) async {
     // The stores keep what could not be sent, and what was refused.
     for (id, _) in storedCopies(of: agent, in: folders) { try? await close(id) }
-    for id in collections.filter({ $1.store?.folder(among: folders) != nil }).keys.sorted() { await closeCollection(id) }
+    for id in collections.filter({ $1.store?.folder(among: folders) != nil }).keys.sorted() {
+      await closeCollection(id)
+    }
   }
 }
