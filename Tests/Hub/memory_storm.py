@@ -84,11 +84,12 @@ class Storm:
         for number in range(8):
             value = rng.choice(SHAPES)(rng.randrange(self.memory // 5_000, self.memory // 700))
             key = f"state/k{number}"
+            edit = {"op": "set", "path": f"/p{number}", "value": value}
             self.call(*rng.choice([
                 ("PUT", f"{name}/{key}", me | {"value": value}),
                 ("POST", f"{name}/{key}/merge", me | {"merge": {"body": value, "log": []}}),
                 ("POST", f"{name}/batch", me | {"writes": [{"state_key": f"k{number}", "value": value}]}),
-                ("POST", f"{name}/state/k0/merge", me | {"edits": [{"op": "set", "path": f"/p{number}", "value": value}]}),
+                ("POST", f"{name}/state/k0/merge", me | {"edits": [edit]}),
             ]))
             small = rng.choice(SHAPES)(10_000)
             self.call(*rng.choice([
@@ -100,7 +101,8 @@ class Storm:
         mark = rng.getrandbits(40)
         if self.call("PUT", f"{name}/state/mark", me | {"value": mark})[0] in (200, 201):
             self.marks[name] = mark
-        found = re.search(rf'moai_flow_swarm_memory_bytes{{swarm="{name}"}} (\d+)', self.call("GET", "/metrics")[1].decode())
+        metrics = self.call("GET", "/metrics")[1].decode()
+        found = re.search(rf'moai_flow_swarm_memory_bytes{{swarm="{name}"}} (\d+)', metrics)
         self.sizes[name] = int(found[1]) if found else 0
 
     def read(self, rng, name):
@@ -133,7 +135,8 @@ class Storm:
     def serve_small_swarm(self, is_over):
         while not is_over.wait(0.05):
             start = time.monotonic()
-            status, text = self.call("POST", "default/state/n/ops", {"agent_id": "app", "ops": [{"op": "increment", "by": 1}]})
+            increment = {"agent_id": "app", "ops": [{"op": "increment", "by": 1}]}
+            status, text = self.call("POST", "default/state/n/ops", increment)
             assert status in (200, 201), text
             self.waits.append(time.monotonic() - start)
             self.increments += 1

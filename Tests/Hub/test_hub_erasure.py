@@ -168,7 +168,8 @@ def test_an_outside_integrity_check_does_not_defeat_a_later_deletion(hub):
             client.create_swarm(f"c{number}")
         for write in range(600):
             number = rng.randrange(150)
-            client.swarm(f"c{number}").join("app").state.set("note", f"secret-{number}-{write}-" + "x" * rng.randrange(300))
+            note = f"secret-{number}-{write}-" + "x" * rng.randrange(300)
+            client.swarm(f"c{number}").join("app").state.set("note", note)
     hub.kill()
     database = pathlib.Path(hub.data, "swarms.sqlite")
     # Closing this connection moves the log into the database, without the hub's scrubbing.

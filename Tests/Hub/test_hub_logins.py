@@ -289,7 +289,8 @@ def test_a_person_who_was_away_for_a_week_can_answer(hub):
             hub.advance(24 * 3_600_000)
             admin.swarm("acme").join("bot").state.increment("days")
         question = admin.swarm("acme").join("bot").ask_person("Refund?")["id"]
-    assert call(hub, issuer.sign(sub="pat"), "POST", f"{ACME}/questions/{question}/answer", {"answer": "yes"}).status == 200
+    response = call(hub, issuer.sign(sub="pat"), "POST", f"{ACME}/questions/{question}/answer", {"answer": "yes"})
+    assert response.status == 200
 
 
 def test_a_login_from_another_time_names_the_clock(hub, issuer):

@@ -1,4 +1,4 @@
-"""A hub's memory limit, and the quota of its swarms."""
+"""A hub's memory limit, and the quota of its swarms (§9.22)."""
 
 import contextlib
 import http.client
@@ -103,7 +103,8 @@ def test_stalled_readers_give_way_to_one_that_reads():
             reader = stack.enter_context(socket.socket())
             reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
             reader.connect(("127.0.0.1", hub.port))
-            reader.sendall(b"GET /v1/swarms/default/changes HTTP/1.1\r\nHost: 127.0.0.1\r\nAccept: text/event-stream\r\n\r\n")
+            reader.sendall(
+                b"GET /v1/swarms/default/changes HTTP/1.1\r\nHost: 127.0.0.1\r\nAccept: text/event-stream\r\n\r\n")
         eventually(lambda: hub.metric("moai_flow_memory_reserved_bytes") > 20_000_000)
         assert len(state.value("report")) == 7_000_000
         assert hub.metric("moai_flow_memory_reserved_bytes") < 256_000_000 / 3

@@ -15,7 +15,8 @@ import Testing
     return current
   }
 
-  @Test func concurrentTakersAreRefusedOnlyForAnOverdraft() async throws {
+  @Test("§4.21 concurrent takers are refused only for an overdraft")
+  func concurrentTakersAreRefusedOnlyForAnOverdraft() async throws {
     let takers = [doc.ann, doc.ben, doc.cid]
     let refusals = await withTaskGroup(of: StateValue?.self) { [self] group in
       for taker in takers + takers + takers {
