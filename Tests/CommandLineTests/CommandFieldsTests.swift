@@ -19,19 +19,22 @@ import Testing
     ("post messages", "send", [:]),
     (
       "post proposals", "propose",
-      ["electorate": "elector", "f": "faults", "on_approval": "write", "options": "option"]
+      ["electorate": "elector", "f": "faults", "on_approval": "write", "options": "option", "task": "-"]
     ),
     ("post proposals/{proposal}/votes", "vote", ["signature": "key", "vote": "choice"]),
-    ("post questions", "ask", ["choices": "choice", "on_answer": "-"]),
+    ("post questions", "ask", ["choices": "choice", "on_answer": "-", "name": "-", "task": "-"]),
     ("post questions/{question}/answer", "answer", ["change_hash": "-"]),
     ("post reservations", "reserve", ["names": "name", "purpose": "for", "scope": "-"]),
     ("post reservations/release", "release", [:]),
     ("put state/{state_key}", "state set", ["crdt_type": "type"]),
     ("post tasks/claim", "tasks claim", ["separate_files": "-", "capability": "-"]),
     ("post tasks/{task}/renew", "tasks renew", [:]),
-    ("post tasks/{task}/complete", "tasks complete", ["checks": "-", "messages": "tell", "writes": "write"]),
+    (
+      "post tasks/{task}/complete", "tasks complete",
+      ["ask": "-", "checks": "-", "messages": "tell", "writes": "write"]
+    ),
     ("post tasks/{task}/fail", "tasks fail", ["after_ms": "in", "retry": "no-retry"]),
-    ("post rewind", "state rewind", ["author": "-"]),
+    ("post rewind", "state rewind", ["author": "-", "last": "-", "state_key": "-"]),
     ("post skip", "skip", ["dry_run": "yes"]),
   ]
 

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import re
 import sqlite3
 import subprocess
 import urllib.request
@@ -34,7 +35,7 @@ def wait_for_open(hub, count):
 
 def report(hub):
     with urllib.request.urlopen(f"{hub.url}/metrics") as response:
-        lines = [line for line in response if b'swarm="' in line and b"checkpoint" not in line]
+        lines = [line for line in response if b'swarm="' in line and not re.search(b"checkpoint|volatile", line)]
     for path in "readyz", "v1/swarms":
         with urllib.request.urlopen(f"{hub.url}/{path}") as response:
             lines.append(json.load(response)["swarms"])

@@ -154,12 +154,12 @@ import Testing
   @Test("§10.1 who reads a checkpoint that another process writes anew in one piece gets all of it")
   func othersMerge() async throws {
     let shared = MemoryBlobs.Shared()
-    // Many parts each, of which a reader has few in memory.
-    let blobs = MemoryBlobs(shared, blobLimit: 1_000)
-    let (store, other) = (ClusterStore(blobs), ClusterStore(MemoryBlobs(shared, blobLimit: 1_000)))
+    // Many parts each, of which a reader has few in memory. Four runs exceed the size that is kept.
+    let blobs = MemoryBlobs(shared, blobLimit: 30_000)
+    let (store, other) = (ClusterStore(blobs), ClusterStore(MemoryBlobs(shared, blobLimit: 30_000)))
     let (writer, reader) = (try await store.create(.default), try await other.open(.default))
     let records = (UInt8(0)..<100).map {
-      CheckpointRecord(table: 1, id: [$0], bytes: [UInt8](repeating: $0, count: 100))
+      CheckpointRecord(table: 1, id: [$0], bytes: [UInt8](repeating: $0, count: 3_000))
     }
     let found = Mutex<[CheckpointRecord]>([])
     for revision in Revision(1)...5 {
@@ -192,7 +192,9 @@ import Testing
     let blobs = MemoryBlobs()
     let (store, other) = (ClusterStore(blobs), ClusterStore(MemoryBlobs(blobs.shared)))
     let (writer, faster) = (try await store.create(.default), try await other.open(.default))
-    let records = (UInt8(0)..<9).map { CheckpointRecord(table: 1, id: [$0], bytes: [UInt8](repeating: $0, count: 100)) }
+    let records = (UInt8(0)..<9).map {
+      CheckpointRecord(table: 1, id: [$0], bytes: [UInt8](repeating: $0, count: 30_000))
+    }
     @Sendable func update(_ revision: Revision, following: Revision) -> CheckpointUpdate {
       var update = CheckpointUpdate(
         revision: revision, header: [], upserted: records, removed: [], keepsPrevious: false)
