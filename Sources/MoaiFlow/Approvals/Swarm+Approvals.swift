@@ -24,8 +24,10 @@ extension Swarm {
         return Aftermath(Outcome(revision: 0, result: .refused(refusal)), [])
       }
     }
-    var aftermath = try await drive(RequestOperation(prepared, id: id, hash: hash, readsBack: readsBack))
-    if aftermath.outcome.result.needsValidation {
+    let aftermath: Aftermath
+    switch try await drive(RequestOperation(prepared, id: id, hash: hash, readsBack: readsBack)) {
+    case .decided(let decided): aftermath = decided
+    case .needsPlan:
       aftermath = try await approve(
         Entry(author: request.author, via: request.via, id: id, requestHash: hash, command: .consensus(command, epoch)))
     }

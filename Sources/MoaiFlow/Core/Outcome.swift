@@ -55,11 +55,11 @@ extension Outcome.Result {
 
   /// Whether a key changed after the entry was planned, so that its writer plans again.
   package var isOvertaken: Bool {
-    if case .refused(.state(.changedSincePlanned)) = self { true } else { needsValidation }
+    if case .refused(.state(.changedSincePlanned)) = self { true } else { lacksPlan }
   }
 
-  /// Whether the writes must be validated against a schema and sent again.
-  var needsValidation: Bool { if case .refused(.state(.notValidated)) = self { true } else { false } }
+  /// Whether the journal rejected an entry because it had no current verdict or plan. Stored outcomes fix this code.
+  var lacksPlan: Bool { if case .refused(.state(.notValidated)) = self { true } else { false } }
 
   var isReplicaRefusal: Bool { if case .refused(.replica) = self { true } else { false } }
 }

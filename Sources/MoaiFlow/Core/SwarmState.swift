@@ -101,7 +101,7 @@ package struct SwarmState: Sendable {
       noteUnchangedWrites(of: entry, after: result)
       if !state.losses.isEmpty { assignLosses(after: entry.action.copyEdit) }
       // A delta that came out of order, and a patch or verdict that was overtaken, are sent again under the same ID.
-      if !result.isReplicaRefusal, !result.needsValidation, !(result.isOvertaken && entry.followsDocumentRules) {
+      if !result.isReplicaRefusal, !result.lacksPlan, !(result.isOvertaken && entry.followsDocumentRules) {
         remembered.remember(
           .init(requestHash: entry.requestHash, outcome: outcome, time: time), as: key, deadlines: &deadlines)
       }

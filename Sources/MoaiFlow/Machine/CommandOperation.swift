@@ -37,10 +37,6 @@ struct CommandOperation<Answer: Sendable>: LocalOperation {
     if let first = swarm.core.outcome(of: id, by: author, requestHash: entry.requestHash) {
       return try finish(first, in: swarm)
     }
-    // The caller must plan the change first. See ``Swarm/approve(_:shownChange:)``.
-    if let pending = swarm.core.approval(by: entry.command, of: author) {
-      throw .refused(.state(.notValidated(pending.change.keys[0])))
-    }
     return .append(entry)
   }
 

@@ -32,7 +32,7 @@ struct RequestOperation: LocalOperation {
   var agent: AgentID? { request.author }
 
   mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<
-    Aftermath
+    Attempt<Aftermath>
   > {
     switch event {
     // Only a retry gets here. `answer(after:)` handles everything else.
@@ -40,27 +40,31 @@ struct RequestOperation: LocalOperation {
     case .failed(let error): throw error
     case .read:
       if let first {
-        return .done(
-          Aftermath(first.outcome, first.state.map { swarm.answers(about: request.body.agent, first.outcome, in: $0) }))
+        let answers = first.state.map { swarm.answers(about: request.body.agent, first.outcome, in: $0) }
+        return .done(.decided(Aftermath(first.outcome, answers)))
       }
     case .begun, .woken, .timedOut, .abandoned: break
     }
     switch try swarm.admit(request, id, hash, &past) {
-    case .known(let outcome): return readsBack ? look(at: outcome, in: swarm) : .done(Aftermath(outcome, nil))
+    case .known(let outcome):
+      return readsBack ? look(at: outcome, in: swarm) : .done(.decided(Aftermath(outcome, nil)))
+    case .needsPlan: return .done(.needsPlan)
     case .new(let entry): return .append(entry, readsBack: readsBack)
     case .incomplete: return .read
     }
   }
 
   /// Only a retry needs another step, to look up its original result.
-  func answer(after aftermath: Aftermath) -> Aftermath? {
-    aftermath.outcome.isRepeat && readsBack ? nil : aftermath
+  func answer(after aftermath: Aftermath) -> Attempt<Aftermath>? {
+    aftermath.outcome.isRepeat && readsBack ? nil : Attempt(aftermath)
   }
 
   /// A refusal without an entry reflects only this process's state. A failed condition is the exception, because
   /// revisions never go back.
-  func mayBeCausedByLag(_ answer: Aftermath) -> Bool {
-    guard answer.outcome.revision == 0, case .refused(let refusal) = answer.outcome.result else { return false }
+  func mayBeCausedByLag(_ attempt: Attempt<Aftermath>) -> Bool {
+    guard case .decided(let answer) = attempt, answer.outcome.revision == 0,
+      case .refused(let refusal) = answer.outcome.result
+    else { return false }
     return refusal.status != .conditionFailed && !answer.outcome.result.isOvertaken
   }
 
@@ -73,12 +77,14 @@ struct RequestOperation: LocalOperation {
   }
 
   /// For a retry, finds the state that the original entry produced.
-  private mutating func look(at outcome: Outcome, in swarm: SwarmMachine) -> OperationStep<Aftermath> {
+  private mutating func look(at outcome: Outcome, in swarm: SwarmMachine) -> OperationStep<Attempt<Aftermath>> {
     let now = swarm.answers(about: request.body.agent, outcome)
-    guard !now.allSatisfy({ $0.isUnchanged(since: outcome.revision) }) else { return .done(Aftermath(outcome, now)) }
-    guard outcome.revision >= swarm.horizon else { return .done(Aftermath(outcome, nil)) }
+    guard !now.allSatisfy({ $0.isUnchanged(since: outcome.revision) }) else {
+      return .done(.decided(Aftermath(outcome, now)))
+    }
+    guard outcome.revision >= swarm.horizon else { return .done(.decided(Aftermath(outcome, nil))) }
     if let then = swarm.latestWrites.answers(to: request.author, at: outcome.revision) {
-      return .done(Aftermath(outcome, then))
+      return .done(.decided(Aftermath(outcome, then)))
     }
     first = First(outcome)
     return .read
@@ -123,6 +129,8 @@ extension SwarmMachine {
     /// The outcome is known without an entry.
     case known(Outcome)
     case new(Entry)
+    /// The request must come again with a plan. See ``Attempt``.
+    case needsPlan
     /// Past values must be read from the journal first.
     case incomplete
   }
@@ -162,11 +170,9 @@ extension SwarmMachine {
     case .proposing(let change): return .new(entry.planned(as: .submission(command, [change])))
     case .submitted: break
     }
-    if let key = core.settings.settings.firstNeedingRehearsal(of: command.keysWithNewValues)
-      ?? core.approval(by: command, of: request.author)?.change.keys.first
-    {
-      return .known(Outcome(revision: 0, result: .refused(.state(.notValidated(key)))))
-    }
+    guard core.settings.settings.firstNeedingRehearsal(of: command.keysWithNewValues) == nil,
+      core.approval(by: command, of: request.author) == nil
+    else { return .needsPlan }
     return .new(writesOversizedValue(entry) ? entry.followingCorrectedRules() : entry)
   }
 

@@ -41,7 +41,7 @@ struct ClearMemoryOperation: LocalOperation {
       switch try swarm.admit(request, id.attempt(attempt), request.hash(), &past) {
       case .new(let entry): return .append(entry)
       case .known(let outcome): if try isOver(after: outcome) { return .done(cleared) }
-      case .incomplete: preconditionFailure("a deletion needs no past")
+      case .incomplete, .needsPlan: preconditionFailure("a deletion needs neither the past nor a plan")
       }
     }
   }

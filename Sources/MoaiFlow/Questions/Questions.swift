@@ -149,7 +149,9 @@ public struct QuestionDesk: Sendable {
         } read: { _, swarm in
           .some(swarm.core.questions.status(of: question))
         }
-        do throws(SwarmError) { return try await swarm.drive(local) } catch .refused(.state(.notValidated)) {
+        switch try await swarm.drive(EndQuestionOperation(command: local)) {
+        case .decided(let status): return status
+        case .needsPlan:
           let entry = try await swarm.drive(ReadOperation { local.entry(in: $0) })
           _ = try await swarm.approve(entry, shownChange: shownChange).outcome.accepted()
           return try await swarm.drive(ReadOperation { $0.core.questions.status(of: question) })

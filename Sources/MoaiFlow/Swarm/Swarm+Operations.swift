@@ -169,18 +169,18 @@ extension Swarm: SwarmConnection {
 
   public nonisolated func perform(_ request: Request) async throws(SwarmError) -> Outcome {
     let id = request.id ?? options.makeCommandID()
-    if !request.needsPlanning {
-      let outcome = try await drive(RequestOperation(request, id: id)).outcome
-      guard outcome.result.needsValidation else { return outcome }
+    if !request.needsPlanning, case .decided(let aftermath) = try await drive(RequestOperation(request, id: id)) {
+      return aftermath.outcome
     }
     return try await performPlanned(of: request, id: id, readsBack: false).outcome
   }
 
   public nonisolated func performAndLook(_ request: Request) async throws(SwarmError) -> Aftermath {
     let id = request.id ?? options.makeCommandID()
-    if !request.needsPlanning {
-      let aftermath = try await drive(RequestOperation(request, id: id, readsBack: true))
-      guard aftermath.outcome.result.needsValidation else { return aftermath }
+    if !request.needsPlanning,
+      case .decided(let aftermath) = try await drive(RequestOperation(request, id: id, readsBack: true))
+    {
+      return aftermath
     }
     return try await performPlanned(of: request, id: id, readsBack: true)
   }

@@ -56,9 +56,10 @@ extension Swarm {
     var results: [Result<Outcome, SwarmError>] = []
     results.reserveCapacity(requests.count)
     for (request, promise) in zip(requests, queued) {
-      if let result = await promise?.value.map(\.outcome), (try? result.get())?.result.needsValidation != true {
-        results.append(result)
-      } else {
+      switch await promise?.value.map(Attempt.init) {
+      case .success(.decided(let aftermath)): results.append(.success(aftermath.outcome))
+      case .failure(let error): results.append(.failure(error))
+      case .success(.needsPlan), nil:
         do throws(SwarmError) { results.append(.success(try await perform(request))) } catch {
           results.append(.failure(error))
         }

@@ -83,7 +83,7 @@ import Testing
     let id = CommandID(high: 2, low: 2)
     let command = Command.consensus(.vote(proposal, .for, signature: nil), doc.swarm.epoch)
     let entry = Entry(author: try AgentID("ben"), id: id, requestHash: 0, command: command)
-    #expect(try await doc.swarm.submit(entry).get().outcome.result.needsValidation)
+    #expect(try await doc.swarm.submit(entry).get().outcome.result.lacksPlan)
     #expect(try await doc.swarm.proposals.status(of: proposal)?.record.votes.count == 1)
     #expect(try await member("ben").consensus.vote(.for, on: proposal, id: id)?.isApplied == true)
   }

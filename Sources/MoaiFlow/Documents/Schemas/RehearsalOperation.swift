@@ -19,7 +19,7 @@ struct RehearsalOperation: LocalOperation {
     WriteRehearsal?
   > {
     switch try swarm.admit(request, id, hash, &past) {
-    case .known: .done(nil)
+    case .known, .needsPlan: .done(nil)
     case .new(let entry): .done(WriteRehearsal(entry, in: swarm.core))
     case .incomplete: .read
     }

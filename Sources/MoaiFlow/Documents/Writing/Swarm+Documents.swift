@@ -46,7 +46,9 @@ extension Swarm {
     let question = request.question == nil ? nil : try await preparedQuestion(of: command)
     for _ in 0..<Swarm.mergeAttempts {
       guard let plan = try await plan(job, for: command, memory) else {
-        return try await drive(RequestOperation(request, id: command.id, readsBack: readsBack))
+        let known = RequestOperation(request, id: command.id, readsBack: readsBack)
+        guard case .decided(let aftermath) = try await drive(known) else { continue }
+        return aftermath
       }
       let isConflict = if case .conflicted = plan.stage { true } else { false }
       var planned = Request(
@@ -68,9 +70,8 @@ extension Swarm {
         terms.checks += rehearsal.unguardedKeys
         planned.stage = .planned(terms)
       }
-      let aftermath = try await drive(
-        RequestOperation(planned, id: command.id, hash: command.hash, readsBack: readsBack))
-      if aftermath.outcome.result.isOvertaken { continue }
+      let attempt = try await drive(RequestOperation(planned, id: command.id, hash: command.hash, readsBack: readsBack))
+      guard case .decided(let aftermath) = attempt, !aftermath.outcome.result.isOvertaken else { continue }
       documentCache.note(plan, by: request.author, aftermath.outcome)
       return aftermath
     }
