@@ -8,9 +8,6 @@ from pathlib import Path
 # Without cached bytecode, each worker and each program that a test starts would compile the client again.
 sys.dont_write_bytecode = False
 
-# Some tests put the folder of the single file first on sys.path. They must still get the package.
-import moaiflow  # noqa: E402, F401
-
 ROOT = Path(__file__).resolve().parent
 
 for variable, product in [("MOAI_FLOW", "moai-flow"), ("SCENARIO_SWIFT_DRIVER", "scenario-driver")]:
@@ -18,7 +15,7 @@ for variable, product in [("MOAI_FLOW", "moai-flow"), ("SCENARIO_SWIFT_DRIVER", 
 Path(os.environ.setdefault("PAGE_PICTURES", str(ROOT / ".build/page"))).mkdir(parents=True, exist_ok=True)
 # For the programs that tests start.
 os.environ["PYTHONPATH"] = os.pathsep.join(
-    str(ROOT / folder) for folder in ("clients/python/src", "clients/python", "Examples/Python", "Tests/Support")
+    str(ROOT / folder) for folder in ("clients/python/src", "clients/python/tests", "Examples/Python", "Tests/Support")
 )
 # The Claude Agent SDK is installed there without its dependencies, which .build-python has.
 sys.path += map(str, ROOT.glob(".build-coding-agents/lib/python*/site-packages"))

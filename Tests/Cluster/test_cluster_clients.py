@@ -29,7 +29,7 @@ ACCOUNTS = "".join(
 @pytest.mark.skipif(not PROGRAM, reason="SKIPPED: there is no nats-server")
 @pytest.mark.parametrize(("release", "module"), CASES, ids=map("/".join, CASES))
 def test_a_client_notices_no_difference(release, module, tmp_path, capfd):
-    client = CLIENT if release == CURRENT else extract_python_client(release, tmp_path)
+    client = CLIENT / "tests" if release == CURRENT else extract_python_client(release, tmp_path)
     taken = tmp_path / "accounts"
     taken.write_text("0")
     program = os.path.abspath(os.environ["MOAI_FLOW"])
@@ -37,7 +37,7 @@ def test_a_client_notices_no_difference(release, module, tmp_path, capfd):
         variables = {
             "MOAI_FLOW": str(HERE / "hub_on_nats.py"), "REAL": program, "ENGINE": servers.url, "ACCOUNTS": str(taken)}
         if release == CURRENT:
-            run_nested("-m", "unittest", "-v", module, folder=client, **variables)
+            run_nested("-m", "unittest", "-v", module, folder=client, PYTHONPATH=str(CLIENT / "src"), **variables)
         else:
             run_released(client / f"{module}.py", capfd, **variables)
     assert int(taken.read_text()) > 0, "no hub was started"

@@ -13,7 +13,6 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 CLIENT = ROOT / "clients" / "python"
-sys.path.insert(0, str(CLIENT))
 
 from real_hub import RealHub  # noqa: E402
 

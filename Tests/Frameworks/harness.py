@@ -117,6 +117,6 @@ class HubTestCase(unittest.IsolatedAsyncioTestCase):
 
     def use_small_requests(self):
         """With `value_bytes=1024`, a few kilobytes then need several requests."""
-        patch = mock.patch("moaiflow._blobs._MAX_WRITES", 6)
+        patch = mock.patch("moaiflow._records.blobs._MAX_WRITES", 6)
         patch.start()
         self.addCleanup(patch.stop)

@@ -172,7 +172,8 @@ class CheckpointerTests(HubTestCase):
             return send(writes)
 
         self.observed.state.batch = send_late
-        with mock.patch("moaiflow._records._RETRY_SECONDS", 0.1), self.assertRaisesRegex(StorageError, "kept changing"):
+        short_retries = mock.patch("moaiflow._records.records._RETRY_SECONDS", 0.1)
+        with short_retries, self.assertRaisesRegex(StorageError, "kept changing"):
             put(SwarmSaver(self.observed), config(), 2, {})
 
     def test_a_lower_value_limit_is_explained_and_can_be_met(self):

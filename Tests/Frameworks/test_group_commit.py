@@ -11,8 +11,9 @@ from unittest import mock
 import pytest
 from counting_graph import counting_graph
 from harness import Crash, HubTestCase, crash, noise
-from moaiflow import HubError, Unreachable, _steps
-from moaiflow._group_commit import GroupCommitter
+from moaiflow import HubError, Unreachable
+from moaiflow._records import steps as _steps
+from moaiflow._records.group_commit import GroupCommitter
 from moaiflow.langgraph import SwarmSaver
 from real_hub import eventually, together
 from threads import config, contents, put

@@ -9,7 +9,7 @@ import pytest
 from chats import THREAD, Cipher, chat, delta_chat, take_turn, text
 from harness import HubTestCase, noise
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
-from moaiflow._compression import decompress
+from moaiflow._records.compression import decompress
 from moaiflow.langgraph import StorageError, SwarmSaver
 from real_hub import HubTests
 from threads import config, put

@@ -7,7 +7,7 @@ from unittest import mock
 from harness import HubTestCase
 from langgraph.store.base import PutOp
 from langgraph.store.memory import InMemoryStore
-from moaiflow._records import epoch_seconds
+from moaiflow._records.records import epoch_seconds
 from moaiflow.langgraph import StorageError, SwarmStore
 from real_hub import eventually
 
@@ -99,7 +99,7 @@ class ExpiryTests(HubTestCase):
         """Sets the client's clock so that a TTL of one minute is over for all earlier writes, but for no later one."""
         newest = max(epoch_seconds(self.member.state.read(key).timestamp) for key in self.keys())
         eventually(lambda: time.time() > newest + 0.002)
-        patch = mock.patch("moaiflow._records.time", time=lambda: newest + 60.0005)
+        patch = mock.patch("moaiflow._records.records.time", time=lambda: newest + 60.0005)
         patch.start()
         self.addCleanup(patch.stop)
 

@@ -10,10 +10,10 @@ import pytest
 from chats import Cipher
 from harness import Crash, HubTestCase, crash, noise
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
-from moaiflow._cache import ENTRY_BYTES, Cache
-from moaiflow._deltas import apply, difference
-from moaiflow._mirror import Mirror
-from moaiflow._steps import Entry
+from moaiflow._core.cache import ENTRY_BYTES, Cache
+from moaiflow._records.deltas import apply, difference
+from moaiflow._records.mirror import Mirror
+from moaiflow._records.steps import Entry
 from moaiflow.langgraph import SwarmSaver
 from real_hub import together
 from sampling import sample

@@ -1,6 +1,6 @@
 """Documents over plain HTTP: access rules, bad input, retries and restarts.
 
-clients/python/test_documents.py covers the merge itself.
+clients/python/tests/test_documents.py covers the merge itself.
 """
 
 import contextlib

@@ -2,7 +2,7 @@
 
 That release cannot read these entries again. Later releases refuse the writes, so the script needs that release.
 
-    PYTHONPATH=clients/python/src:clients/python:Tests/Support MOAI_FLOW=PROGRAM \\
+    PYTHONPATH=clients/python/src:clients/python/tests:Tests/Support MOAI_FLOW=PROGRAM \\
       python3 Tests/Released/deep_sample.py Tests/Released/too-deep
 """
 

@@ -94,7 +94,31 @@ def checkout(release, tmp_path):
             shutil.copytree(ROOT / name, tmp_path / name)
         else:
             shutil.copy(ROOT / name, tmp_path / name)
+    follow_moved_modules(tmp_path)
     return tmp_path
+
+
+def follow_moved_modules(checkout):
+    """Released tests import private modules, such as `moaiflow._retry`, from the time before the package had layers."""
+    modules = (ROOT / "clients/python/src/moaiflow").glob("_*/[a-z]*.py")
+    places = {
+        f"_{path.stem}": (path.parent.name, path.stem)
+        for path in modules if path.parent.name not in ("_async", "_sync", "_files")}
+
+    def moved_name(match):
+        return ".".join(["moaiflow", *places.get(match[1], [match[1]])])
+
+    def moved_imports(match):
+        return "\n".join(
+            f"from moaiflow.{places[name][0]} import {places[name][1]} as {name}" if name in places
+            else f"from moaiflow import {name}" for name in match[1].split(", "))
+
+    for path in [*checkout.glob("clients/python/*.py"), *checkout.glob("clients/python/async_tests/*.py"),
+                 *checkout.glob("Tests/Frameworks/*.py"), *checkout.glob("Tests/Support/*.py")]:
+        if path.name != "moaiflow.py":
+            text = re.sub(r"moaiflow\.(_[a-z_]+)", moved_name, path.read_text(encoding="utf-8"))
+            text = re.sub(r"(?m)^from moaiflow import ((?:\w+, )*_\w+)$", moved_imports, text)
+            path.write_text(text, encoding="utf-8")
 
 
 def run(checkout, *command, **variables):

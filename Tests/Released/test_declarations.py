@@ -52,7 +52,7 @@ def test_exactly_the_planted_python_breaks_are_found(tmp_path):
     statements = subprocess.check_output([sys.executable, HERE / "python_api.py", PYTHON_CLIENT], text=True)
     client = shutil.copytree(PYTHON_CLIENT, tmp_path / "client")
     replace(client / "moaiflow/_async/locks.py", "force: bool", "forced: bool")
-    replace(client / "moaiflow/_documents.py", "dropped_count: int", "dropped_count: int | None")
+    replace(client / "moaiflow/_documents/writes.py", "dropped_count: int", "dropped_count: int | None")
     replace(client / "moaiflow/langgraph/_store.py", "def sweep_ttl(self", "def sweep_ttl(self, limit: int")
     errors = python_errors(client, statements, tmp_path)
     assert {each.rpartition(" it.")[2].partition("(")[0] for each in errors} == {"unlock", "dropped_count", "sweep_ttl"}

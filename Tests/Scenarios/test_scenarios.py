@@ -18,7 +18,7 @@ import pytest
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-sys.path[:0] = [str(HERE), str(ROOT / "clients" / "python"), str(ROOT / "Tests" / "Support")]
+sys.path[:0] = [str(HERE), str(ROOT / "Tests" / "Support")]
 
 import nats_servers  # noqa: E402
 from driver_process import DriverProcess  # noqa: E402

@@ -24,7 +24,7 @@ python.hub := Tests/Hub
 other.hub := hub-router
 python.mcp := Tests/MCP
 other.mcp := mcp-faults
-python.python := clients/python
+python.python := clients/python/tests
 other.python := python-versions
 swift.released := ReleasedProgramTests
 python.released := Tests/Released
@@ -119,7 +119,7 @@ hub-router: build
 WORKERS ?= 4
 REAL_TIME_WORKERS ?= 4
 # $(call pytest,WORKERS,MARKERS,PATHS). pytest exits with 5 if it selects no test.
-pytest = { Tools/pytest --numprocesses $1 --dist worksteal --durations 20 -m '$2' $3 || [ $$? = 5 ]; }
+pytest = { Tools/pytest --numprocesses $1 --dist worksteal -m '$2' $3 || [ $$? = 5 ]; }
 process-tests = $(call pytest,$(WORKERS),$1 and not real_time,$2)
 real-time-tests = $(call pytest,$(REAL_TIME_WORKERS),$1 and real_time,$2)
 # Runs the second kind even if the first has failed.

@@ -100,28 +100,6 @@ __all__ = [
 ]
 
 
-# _base_values.py: Remembers the value that a result's `base` names, so that a later write can tell what it has changed.
-
-class _BaseValue:
-    """It keeps a snapshot, because programs change a reading's value in place. A slot hides that from `vars`."""
-
-    __slots__ = ("_snapshot",)
-
-    def _remember(self, value: Any) -> None:
-        """Takes plain JSON, for which marshal is the fastest way to make a copy."""
-        object.__setattr__(self, "_snapshot", marshal.dumps(value))
-
-    def __getstate__(self) -> dict[str, Any]:
-        # The format of marshal depends on the version of Python.
-        return vars(self)
-
-
-def _remembered_value(base: object) -> Any:
-    """None if it is not known."""
-    snapshot = getattr(base, "_snapshot", None)
-    return None if snapshot is None else marshal.loads(snapshot)
-
-
 # types.py: Static types for requests and responses. At run time, the values are plain dicts and strings.
 
 CRDTType = Literal["counter", "set", "map", "register"]
@@ -1191,7 +1169,30 @@ class CreatedToken(_CreatedTokenBase, total=False):
     swarm: str
 
 
-# _models.py: The values that the clients return and accept.
+# _core/base_values.py: Remembers the value that a result's `base` names, so that a later write can tell what it has
+# changed.
+
+class _BaseValue:
+    """It keeps a snapshot, because programs change a reading's value in place. A slot hides that from `vars`."""
+
+    __slots__ = ("_snapshot",)
+
+    def _remember(self, value: Any) -> None:
+        """Takes plain JSON, for which marshal is the fastest way to make a copy."""
+        object.__setattr__(self, "_snapshot", marshal.dumps(value))
+
+    def __getstate__(self) -> dict[str, Any]:
+        # The format of marshal depends on the version of Python.
+        return vars(self)
+
+
+def _remembered_value(base: object) -> Any:
+    """None if it is not known."""
+    snapshot = getattr(base, "_snapshot", None)
+    return None if snapshot is None else marshal.loads(snapshot)
+
+
+# _core/models.py: The values that the clients return and accept.
 
 if TYPE_CHECKING:
     # Defaults need Python 3.13. Type checkers know this module even if it is not installed.
@@ -1372,7 +1373,8 @@ class Answer:
             object.__setattr__(self, "has_value", True if is_passed else None)
 
 
-# _numeric_strings.py: Decimals and durations, which JSON holds as strings. They are spelled as pydantic spells them.
+# _core/numeric_strings.py: Decimals and durations, which JSON holds as strings. They are spelled as pydantic spells
+# them.
 
 _NUMERIC_STRING_TYPES = (decimal.Decimal, datetime.timedelta, fractions.Fraction, complex)
 _DURATION = re.compile(r"(-?)P(?=.)(?:(\d+)Y)?(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?")
@@ -1426,7 +1428,7 @@ def _parse_decimal(text: str) -> decimal.Decimal:
     return number
 
 
-# _values.py: Converts common Python types to values that JSON has.
+# _core/values.py: Converts common Python types to values that JSON has.
 
 _CONVERTED_KEYS = (datetime.date, datetime.time, datetime.timedelta, decimal.Decimal, uuid.UUID, enum.Enum)
 
@@ -1474,7 +1476,7 @@ def _is_pydantic_model(value: object) -> bool:
     return any(isinstance(value, getattr(module, "BaseModel", ())) for module in modules)
 
 
-# _encoding.py: Encodes the parts of a request: its path, query, idempotency key and body.
+# _core/encoding.py: Encodes the parts of a request: its path, query, idempotency key and body.
 
 _ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=_to_json)
 # Longer keys and names are not cached, which bounds the cache's memory.
@@ -1581,7 +1583,639 @@ def _with_timestamps(task: Mapping[str, Any]) -> dict[str, JSON]:
     return dict(task) | {name: _timestamp(task[name]) for name in ["not_before", "deadline"] if name in task}
 
 
-# _frozen.py: Read-only lists and dicts. They compare, print and encode like plain ones, and their copies are plain.
+def _is_document_write(write: object) -> bool:
+    return isinstance(write, Mapping) and ("merge" in write or "edits" in write)
+
+
+# _core/printable.py: Escapes the characters with which another agent's text could control a terminal or forge a line of
+# a log.
+
+# Control characters, line separators, bidirectional controls, and surrogates, which a stream can write as raw bytes.
+_UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+_SHORT_ESCAPES = {"\n": r"\n", "\r": r"\r", "\t": r"\t"}
+
+
+def _printable(text: str) -> str:
+    """Returns one line, with escapes as in JSON."""
+    return _UNPRINTABLE.sub(lambda match: _SHORT_ESCAPES.get(match[0], f"\\u{ord(match[0]):04x}"), text)
+
+
+class _PrintableLines(str):
+    """A log message whose line breaks are the client's own, so the logger's filter keeps them."""
+
+    __slots__ = ()
+
+
+def _printable_lines(*lines: str) -> _PrintableLines:
+    return _PrintableLines("\n".join(map(_printable, lines)))
+
+
+def _printable_cause(error: Exception) -> Exception | None:
+    """The error to raise from. A traceback prints a cause unchanged, so one with such characters is left out."""
+    return None if _UNPRINTABLE.search(str(error).replace("\n", "")) else error
+
+
+class _PrintableError(Exception):
+    """An error whose message is safe to print. Its attributes keep the original text."""
+
+    def __str__(self) -> str:
+        return _printable(self._message())
+
+    def _message(self) -> str:
+        return super().__str__()
+
+
+def _escape_record(record: logging.LogRecord) -> bool:
+    """A logger's filter that makes each message and traceback safe to print."""
+    # If the message cannot be formatted, the handler reports that.
+    with contextlib.suppress(Exception):
+        message = record.getMessage()
+        if _UNPRINTABLE.search(message) and not isinstance(record.msg, _PrintableLines):
+            record.msg, record.args = _printable(message), ()
+    if record.exc_info:
+        lines = logging.Formatter().formatException(record.exc_info).split("\n")
+        if any(map(_UNPRINTABLE.search, lines)):
+            # Some handlers ignore `exc_text` and format the exception again.
+            record.exc_text, record.exc_info = "\n".join(map(_printable, lines)), None
+    return True
+
+
+# _core/errors.py: The exceptions that the clients raise, and the logger for errors that they handle.
+
+_log = logging.getLogger("moaiflow")
+_log.addFilter(_escape_record)
+
+# The hub's limit for the reason of a task's failure.
+_MAX_REASON_BYTES = 1024
+# The hub's limit for the delay before a retry.
+_MAX_RETRY_DELAY_MS = 366 * 86_400_000
+# The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts.
+_CONCLUSIVE_STATUSES = (409, 412, 422)
+
+
+class HubError(_PrintableError):
+    """The hub rejected a request. The attributes come from its problem details (RFC 9457)."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        self.status = status
+        # A stable error code for programs to check.
+        self.code: str = problem.get("code", "unknown")
+        self.detail: str = problem.get("detail", "")
+        # A JSON Pointer to the invalid field.
+        self.field: str | None = problem.get("field")
+        # After a failed check or bound, up to 20 of the failed parts as they are now. Each has a `state_key`, a `path`,
+        # its `value` unless it is absent, and a `base` to write from. A large part has `value_bytes` instead of both.
+        self.failed: list[FailedPart] = problem.get("failed", [])
+        self.problem = problem
+        # The request's method and URL.
+        self.request = request
+        # Whether an earlier attempt of this request may have been applied.
+        self._was_retried = False
+        # Whether the write may have been applied despite this error. It must then not be repeated under a new id.
+        self._may_have_applied = _reports_applied_write(problem)
+        # Whether the hub refused a token from a function, which may later return a valid one.
+        self._awaits_token = False
+        location = f"{self.field}: " if self.field and self.field not in self.detail else ""
+        super().__init__(f"{status} {self.code}: {location}{self.detail}" + (f" ({request})" if request else ""))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # By default, unpickling passes only the message to __init__. That fails, and breaks a process pool.
+        return type(self), (self.status, self.problem, self.request)
+
+    def _note_lost_response(self) -> None:
+        """Records that an earlier attempt of the write has an unknown outcome."""
+        if self.status not in _CONCLUSIVE_STATUSES and not self._may_have_applied:
+            self._may_have_applied = True
+            self.args = (f"{self.args[0]}; an earlier attempt may have been applied, so check before you repeat it",)
+
+
+class LeaseLost(HubError):
+    """The lease expired, its agent failed, or its task ended. The hub rejects all further requests with its token."""
+
+
+class MergeConflict(HubError):
+    """A document write conflicts with the stored value, so nothing was written. Pass this error to `State.settle`."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        super().__init__(status, problem, request)
+        # The id under which the hub keeps the write, or None if it was not kept.
+        self.id: int | None = problem.get("conflict_id")
+        # The first 20 conflicts, with their values shortened, and the number of all of them.
+        self.conflicts: list[Conflict] = problem.get("conflicts", [])
+        self.conflict_count: int = problem.get("conflict_count", len(self.conflicts))
+
+
+class SchemaViolation(HubError):
+    """The value after a write would break the schema of its key's policy, so nothing was written."""
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        super().__init__(status, problem, request)
+        self.key: str = problem.get("state_key", "")
+        # Each has the `path` in the value, the schema's `rule` and a `message`.
+        self.violations: list[Violation] = problem.get("violations", [])
+
+
+class OutOfBounds(HubError):
+    """An increment's result would be below its `min` or above its `max`, so nothing was written.
+
+    A transaction raises it at once for a part that it has read. `failed` then has no `base`.
+    """
+
+    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
+        super().__init__(status, problem, request)
+        self.key: str = problem.get("state_key", "")
+        self.path: str = problem.get("path", "")
+        # The number before the increment, as it is stored. A `Decimal` or a `timedelta` is a string.
+        self.value: JSON = problem.get("value")
+
+
+class InvalidDocument(_PrintableError, ValueError):
+    """The value of a typed copy or transaction, or an edit of it, does not fit its type. A copy keeps working."""
+
+    def __init__(self, message: str, key: str, value: JSON) -> None:
+        super().__init__(message, key, value)
+        self.key = key
+        # The copy's value as plain JSON, without the invalid edit.
+        self.value = value
+
+    def _message(self) -> str:
+        return str(self.args[0])
+
+
+class TaskExpired(HubError):
+    """The task finished, and the hub has since removed it with its result."""
+
+
+class TaskNotCompleted(_PrintableError):
+    """The task has no result, because it is dead, cancelled or unfinished. `task` has its state and its failures."""
+
+    def __init__(self, task: Task) -> None:
+        super().__init__(task)
+        self.task = task
+
+    def _message(self) -> str:
+        state = self.task["state"]
+        failures = self.task["failures"]
+        cause = f" (last failure: {failures[-1]['reason']})" if failures else ""
+        advice = "requeue it to run it again" if state in ("dead", "cancelled") else "pass wait_ms to wait longer"
+        return f"task {self.task['id']} has no result because it is {state}{cause}; {advice}"
+
+
+class EditRejected(_PrintableError):
+    """The hub rejected an edit of a synchronized copy, so the copy no longer shows it."""
+
+    def __init__(self, code: str, detail: str, operations: list[Operation]) -> None:
+        super().__init__(code, detail, operations)
+        self.code = code
+        self.detail = detail
+        # The edit of a counter, set, map or register has operations, and that of a document has a patch.
+        self.operations = operations
+        self._patch: list[dict[str, JSON]] | Callable[[], list[dict[str, JSON]]] = []
+        # The id under which the hub keeps a conflicting edit for `State.settle`, and its first 20 conflicts.
+        self.conflict_id: int | None = None
+        self.conflicts: list[Conflict] = []
+        # The parts of the merged value that would have broken the key's schema.
+        self.violations: list[Violation] = []
+        # The number of later edits that were also rejected since the previous flush, and the first 100 of them.
+        self.other_count: int = 0
+        self.others: list[EditRejected] = []
+        # Whether `EditOutcome.wait` has raised it.
+        self._was_awaited = False
+
+    @property
+    def patch(self) -> list[dict[str, JSON]]:
+        if callable(patch := self._patch):
+            self._patch = patch = patch()
+        return patch
+
+    @patch.setter
+    def patch(self, patch: list[dict[str, JSON]]) -> None:
+        self._patch = patch
+
+    def _message(self) -> str:
+        return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")
+
+
+class _EditTooLarge(EditRejected, ValueError):
+    """The copy has refused an edit that the hub would reject for its size. Programs catch either base class."""
+
+    def __init__(self, detail: str) -> None:
+        super().__init__("value_too_large", detail, [])
+        self.args = (detail,)
+
+    def _message(self) -> str:
+        return self.detail
+
+
+class StoreError(_PrintableError):
+    """The store of a synchronized copy cannot be opened, saved or removed."""
+
+    def __init__(self, code: str, detail: str) -> None:
+        super().__init__(code, detail)
+        # One of store_locked, store_mismatch, store_too_new, store_damaged, store_failed and store_unsent.
+        self.code = code
+        self.detail = detail
+
+    def _message(self) -> str:
+        return self.detail
+
+
+class NotTheHub(HubError):
+    """Something else responded at the hub's address, such as a redirect, a login page or another server.
+
+    If the request was a write, check whether it was applied. A hub behind that server may have received it.
+    """
+
+
+class Unreachable(_PrintableError):
+    """The retries ran out. A write may or may not have been applied, and is safe to repeat with the same `id`."""
+
+
+class TaskFailure(Exception):
+    """Raise this from a handler or a `working` block to control whether and when the task is retried.
+
+    With `retry=False`, the task becomes dead at once. `after_ms` replaces the worker's backoff for this attempt.
+    """
+
+    def __init__(self, reason: str, *, retry: bool = True, after_ms: float | None = None) -> None:
+        super().__init__(reason)
+        self.retry = bool(retry)
+        self.after_ms: int | None = None
+        if after_ms is not None and not math.isnan(after_ms):
+            # A computed delay can be fractional or out of range, which the hub would reject.
+            self.after_ms = math.ceil(max(0, min(after_ms, _MAX_RETRY_DELAY_MS)))
+
+
+class WaitEnded(BaseException):
+    """`end_waits` interrupted the call. This is not an `Exception`, so it also ends loops that ignore all errors."""
+
+    # Whether an attempt of the interrupted request may have been applied.
+    _may_be_applied = True
+
+
+def _reports_applied_write(problem: dict[str, JSON]) -> bool:
+    """Whether the hub has handled the request before, and no longer has its response."""
+    if problem.get("code") == "trimmed":
+        # Hubs up to 0.5.0 have one code for this and for a stale base.
+        return "horizon" in problem and "state_key" not in problem
+    return problem.get("code") == "already_applied"
+
+
+def _is_transient(error: HubError | Unreachable) -> bool:
+    """Whether the same request may succeed later. Only the hub itself can reject a request for good."""
+    if isinstance(error, (NotTheHub, Unreachable)):
+        return True
+    return error.status in (408, 429) or error.status >= 500 or error._awaits_token
+
+
+def _failure_reason(error: BaseException) -> str:
+    """Describes an exception within the hub's limit for the reason of a failure."""
+    message = str(error).strip() if isinstance(error, TaskFailure) else ""
+    reason = message or "".join(traceback.format_exception_only(error)).strip()
+    return reason.encode(errors="replace")[:_MAX_REASON_BYTES].decode(errors="ignore")
+
+
+# _core/versions.py: The inputs and results of conflict resolution.
+
+@dataclass(frozen=True)
+class StateVersion:
+    """One agent's version of a key, for `Hub.resolve` and `Hub.conflicts`."""
+
+    key: str
+    value: JSON
+    agent: str
+    version: int
+    # Needs a time zone. The hub compares milliseconds.
+    timestamp: datetime.datetime
+    # The number of each agent's writes that this version has seen.
+    vector_clock: dict[str, int] | None = None
+    # Without a type, the `crdt` strategy infers it from the values.
+    crdt_type: CRDTType | None = None
+    # Orders versions with the same timestamp.
+    logical: int | None = field(default=None, repr=False)
+    metadata: dict[str, JSON] | None = field(default=None, repr=False)
+    # In a result, each agent's contribution. A later merge needs it unchanged.
+    crdt_state: JSON = field(default=None, repr=False)
+
+    @staticmethod
+    def _from_json(key: str, body: Mapping[str, JSON]) -> StateVersion:
+        # Python 3.10 does not parse "Z".
+        timestamp = datetime.datetime.fromisoformat(body["timestamp"].replace("Z", "+00:00"))
+        return StateVersion(
+            key, body["value"], body["agent_id"], body["version"], timestamp, body.get("vector_clock"),
+            body.get("crdt_type"), body.get("logical"), body.get("metadata"), body.get("crdt_state"))
+
+
+@dataclass(frozen=True)
+class Discarded:
+    """A version that lost a conflict, and the rule that decided it, such as `timestamp`."""
+
+    agent: str
+    version: int
+    rule: str
+
+
+@dataclass(frozen=True)
+class Resolution:
+    """The result of `Hub.resolve`. To merge more versions later, include `version` in the input, unchanged."""
+
+    value: JSON
+    version: StateVersion
+    # The concurrent versions that the `vector` strategy keeps beside the value.
+    siblings: list[StateVersion]
+    discarded: list[Discarded]
+
+    @staticmethod
+    def _from_json(body: ResolvedVersion) -> Resolution:
+        key = body["state_key"]
+        siblings = [StateVersion._from_json(key, sibling) for sibling in body.get("siblings", [])]
+        losers = body.get("metadata", {}).get("discarded", [])
+        discarded = [Discarded(loser["agent_id"], loser["version"], loser["rule"]) for loser in losers]
+        return Resolution(body["value"], StateVersion._from_json(key, body), siblings, discarded)
+
+
+def _version_fields(version: StateVersion | Mapping[str, JSON]) -> dict[str, JSON]:
+    """A version with the field names of the HTTP API."""
+    if isinstance(version, StateVersion):
+        fields = _without_none(**vars(version)) | {"value": version.value}
+    elif isinstance(version, Mapping):
+        fields = dict(version)
+    else:
+        raise TypeError(f"a version must be a StateVersion or a dict, such as a result's `version`, not {version!r}")
+    for name, wire_name in [("key", "state_key"), ("agent", "agent_id")]:
+        if name in fields and wire_name not in fields:
+            fields[wire_name] = fields.pop(name)
+    if isinstance(fields.get("timestamp"), datetime.datetime):
+        fields["timestamp"] = _timestamp(fields["timestamp"])
+    return fields
+
+
+# _typed/core_schemas.py: Reads pydantic's core schemas, which say how a type is validated and serialized. It does not
+# import pydantic.
+
+_CoreSchema = dict[str, Any]
+
+_SCHEMA_COLLECTIONS = ("choices", "definitions", "fields", "steps")
+
+
+def _is_pydantic_type(model: object) -> bool:
+    """Whether it is a model or a dataclass of pydantic 2."""
+    return hasattr(model, "__pydantic_validator__")
+
+
+@functools.lru_cache(maxsize=1000)
+def _adapter_for(model: Any) -> Any:
+    return sys.modules["pydantic"].TypeAdapter(model)
+
+
+def _core_schema(model: Any) -> _CoreSchema:
+    # Reading the placeholder of a model with `defer_build` builds the schema.
+    return dict(_adapter_for(model).core_schema)
+
+
+def _inner_schemas(schema: _CoreSchema) -> Iterator[_CoreSchema]:
+    for name, part in schema.items():
+        if name in _SCHEMA_COLLECTIONS or name.endswith("schema"):
+            is_named = name in _SCHEMA_COLLECTIONS and isinstance(part, dict)
+            for each in part.values() if is_named else part if isinstance(part, list) else [part]:
+                # The member of a union can have a label.
+                inner = each[0] if isinstance(each, tuple) else each
+                if isinstance(inner, dict):
+                    yield inner
+
+
+def _all_schemas(schema: _CoreSchema, config: _CoreSchema | None = None) -> Iterator[tuple[_CoreSchema, _CoreSchema]]:
+    """Yields the schema and all that it contains, each with the config that applies to it."""
+    config = schema.get("config", config) or {}
+    yield schema, config
+    for inner in _inner_schemas(schema):
+        yield from _all_schemas(inner, config)
+
+
+def _has_own_serializer(schema: _CoreSchema) -> bool:
+    """Whether the program chooses the JSON. pydantic's serializers for paths, URLs and the like write what it reads."""
+    serializer = schema.get("serialization", {})
+    return serializer.get("type") == "format" or _is_programs_function(serializer.get("function"))
+
+
+def _has_own_validator(schema: _CoreSchema) -> bool:
+    function = schema.get("function")
+    validator = function.get("function") if isinstance(function, dict) else None
+    # pydantic builds some containers by calling their class.
+    return _is_programs_function(validator) and getattr(validator, "__module__", None) != "collections"
+
+
+def _runs_hooks(root: _CoreSchema) -> bool:
+    """Whether reading an instance's JSON can call the program's own code, which may have side effects."""
+    return any(_has_hook(schema) for schema, _ in _all_schemas(root))
+
+
+def _has_hook(schema: _CoreSchema) -> bool:
+    if _has_own_validator(schema) or schema.get("post_init") or schema.get("custom_init"):
+        return True
+    if schema.get("type") in ("model", "dataclass"):
+        return hasattr(schema["cls"], "__del__") or schema["cls"].__new__ is not object.__new__ or (
+            _has_own_serializer(schema) and _has_default_factory(schema))
+    # A default factory runs only for a field that the JSON lacks.
+    is_omitted = schema.get("serialization_exclude") or "serialization_exclude_if" in schema
+    return bool(is_omitted or schema.get("init") is False) and _has_default_factory(schema)
+
+
+def _has_default_factory(root: _CoreSchema) -> bool:
+    return any(schema.get("default_factory") not in (None, dict, list, set) for schema, _ in _all_schemas(root))
+
+
+def _is_programs_function(function: object) -> bool:
+    while isinstance(function, functools.partial):
+        function = function.func
+    module = getattr(function, "__module__", None) or ""
+    return function is not None and module.partition(".")[0] != "pydantic"
+
+
+@functools.lru_cache(maxsize=1000)
+def _can_hold_numeric_strings(model: Any) -> bool:
+    """Whether a pydantic type declares a quantity that it can store as a string."""
+    return any(
+        schema["type"] in ("decimal", "timedelta")
+        or (_has_own_serializer(schema) and _unwrapped_schema(schema)["type"] in ("int", "float"))
+        for schema, _ in _all_schemas(_core_schema(model)) if "type" in schema)
+
+
+def _unwrapped_schema(schema: _CoreSchema) -> _CoreSchema:
+    """The schema without its default, its validators and its None."""
+    while schema["type"] in ("default", "nullable", "function-before", "function-after", "function-wrap"):
+        schema = schema["schema"]
+    return schema
+
+
+# _typed/field_names.py: Lets a model read a field with a one-way alias under the name that a write of the whole model
+# gives it. Such a field has two names in stored values, because a copy adds it under the name that the model reads. If
+# both are stored, the name that the model reads wins.
+
+_FIELD_LISTS = ("model-fields", "dataclass-args", "typed-dict")
+_WRAPPED_SCHEMAS = ("schema", "json_schema", "lax_schema", "arguments_schema")
+
+
+@dataclass(frozen=True)
+class _FieldNames:
+    attribute: str
+    schema: _CoreSchema
+    # In order of preference. An AliasPath has only its first name here.
+    read: tuple[str, ...]
+    # The names in a write of the whole model, and those of them that another field reads.
+    written: tuple[str, ...]
+    taken: tuple[str, ...]
+
+    @property
+    def others(self) -> tuple[str, ...]:
+        """The names that also mean this field, beside the one that a copy adds."""
+        return tuple(name for name in self.written if name != self.read[0] and name not in self.taken)
+
+
+def _field_names(fields: Mapping[str, _CoreSchema], config: Mapping[str, Any]) -> list[_FieldNames]:
+    paths = {name: _read_paths(name, field, config) for name, field in fields.items()}
+    readable = {path[0] for each in paths.values() for path in each}
+    found = []
+    for name, declared in fields.items():
+        read = tuple(path[0] for path in paths[name])
+        written = [declared.get("serialization_alias", name)]
+        # Outside a model, a dataclass is written without its aliases.
+        if declared.get("type") == "dataclass-field" and name not in written:
+            written.append(name)
+        if declared.get("serialization_exclude") or any(len(path) > 1 for path in paths[name]):
+            written = []
+        taken = tuple(each for each in written if each in readable and each not in read)
+        found.append(_FieldNames(name, declared.get("schema", {}), read, tuple(written), taken))
+    return found
+
+
+def _read_paths(name: str, field: _CoreSchema, config: Mapping[str, Any]) -> list[list[Any]]:
+    alias = field.get("validation_alias", name) if config.get("validate_by_alias") is not False else name
+    paths = [[alias]] if isinstance(alias, str) else alias if isinstance(alias[0], list) else [alias]
+    return [*paths, [name]] if config.get("validate_by_name") or config.get("populate_by_name") else paths
+
+
+def _named_fields(schema: _CoreSchema) -> dict[str, _CoreSchema]:
+    fields = schema.get("fields", {})
+    return fields if isinstance(fields, dict) else {field["name"]: field for field in fields}
+
+
+@dataclass(frozen=True)
+class _Readable:
+    value: JSON
+    # How well the stored value fits the schema, which selects the member of a union.
+    fit: float = 0
+    # The fields whose names have different values: each field, the name that is read and the name that is ignored.
+    hidden: tuple[tuple[str, str, str], ...] = ()
+
+
+_Results = dict[tuple[int, int], _Readable]
+
+
+class _NameReader:
+    def __init__(self, root: _CoreSchema) -> None:
+        self._root = root
+        self._definitions = {each["ref"]: each for each, _ in _all_schemas(root) if "ref" in each}
+        self._classes = {
+            id(each): (_field_names(_named_fields(each), config), config) for each, config in _all_schemas(root)
+            if each.get("type") in _FIELD_LISTS}
+        self.has_other_names = any(field.others for fields, _ in self._classes.values() for field in fields)
+
+    def readable(self, stored: JSON) -> _Readable:
+        """Gives each field the name that its model reads, at any depth. Does not change `stored`."""
+        return self._convert(stored, self._root, {}) if self.has_other_names else _Readable(stored)
+
+    def _convert(self, value: JSON, schema: _CoreSchema, results: _Results) -> _Readable:
+        if not isinstance(value, (dict, list)):
+            return _Readable(value)
+        # Without this cache, a recursive union would take exponential time.
+        key = (id(value), id(schema))
+        if key not in results:
+            results[key] = self._convert_container(value, schema, results)
+        return results[key]
+
+    def _convert_container(self, value: JSON, schema: _CoreSchema, results: _Results) -> _Readable:
+        kind = schema.get("type")
+        if kind == "definition-ref":
+            return self._convert(value, self._definitions[schema["schema_ref"]], results)
+        if kind in ("union", "tagged-union"):
+            members = (self._convert(value, member, results) for member in _inner_schemas(schema))
+            return max(members, key=lambda member: member.fit)
+        if kind == "chain":
+            return self._convert(value, schema["steps"][0], results)
+        for name in _WRAPPED_SCHEMAS:
+            if isinstance(schema.get(name), dict):
+                return self._convert(value, schema[name], results)
+        if isinstance(value, dict) and kind in _FIELD_LISTS:
+            return self._convert_fields(value, schema, results)
+        if isinstance(value, dict) and (kind in ("any", "dict") or "values_schema" in schema):
+            inner = schema.get("values_schema")
+            parts = [self._convert(item, inner, results) if inner else _Readable(item) for item in value.values()]
+            return _joined({name: part.value for name, part in zip(value, parts, strict=True)}, parts, len(value))
+        if isinstance(value, list) and kind not in _FIELD_LISTS and (schemas := _item_schemas(schema)):
+            parts = [
+                self._convert(item, schemas[min(index, len(schemas) - 1)], results) for index, item in enumerate(value)]
+            return _joined([part.value for part in parts], parts, 0)
+        return _Readable(value, 0 if kind in ("any", "list", "function-plain") else -math.inf)
+
+    def _convert_fields(self, stored: dict[str, JSON], schema: _CoreSchema, results: _Results) -> _Readable:
+        fields, config = self._classes[id(schema)]
+        ignores_extras = (schema.get("extra_behavior") or config.get("extra_fields_behavior") or "ignore") == "ignore"
+        value = dict(stored)
+        parts = []
+        for each in fields:
+            names = [name for name in (*each.read, *each.others) if name in stored]
+            if not names:
+                is_required = each.schema.get("type") != "default" and schema["type"] != "typed-dict"
+                parts.append(_Readable(None, -math.inf if is_required else 0))
+                continue
+            name, item = names[0], stored[names[0]]
+            part = self._convert(item, each.schema, results)
+            is_read = name in each.read
+            # Where it does no harm, the written name stays, because a program's own validator may look for it.
+            for other in () if ignores_extras else set(each.others) - {name if is_read else None}:
+                value.pop(other, None)
+            value[name if is_read else each.read[0]] = part.value
+            place = f"{config.get('title', 'TypedDict')}.{each.attribute}"
+            hidden = tuple(
+                (place, name, other) for other in each.written
+                if other in names and other not in each.taken and stored[other] != item)
+            # A member that reads the name itself is preferred.
+            fit = (1 if is_read else 0.99) if _fits_literal(item, each.schema) else -math.inf
+            parts += [part, _Readable(None, fit, hidden)]
+        if extras := schema.get("extras_schema"):
+            for name in value.keys() - {name for each in fields for name in each.read}:
+                parts.append(self._convert(stored[name], extras, results))
+                value[name] = parts[-1].value
+        return _joined(value, parts, 0)
+
+
+@functools.lru_cache(maxsize=1000)
+def _name_reader(model: Any) -> _NameReader:
+    return _NameReader(_core_schema(model))
+
+
+def _joined(value: JSON, parts: Iterable[_Readable], fit: float) -> _Readable:
+    hidden: dict[tuple[str, str, str], None] = {}
+    for part in parts:
+        fit += part.fit
+        hidden |= dict.fromkeys(part.hidden)
+    return _Readable(value, fit, tuple(hidden))
+
+
+def _item_schemas(schema: _CoreSchema) -> list[_CoreSchema]:
+    """The last schema also applies to all further items. A named tuple has arguments or fields."""
+    items = schema.get("items_schema") or schema.get("arguments_schema") or schema.get("fields") or []
+    return items if isinstance(items, list) else [items]
+
+
+def _fits_literal(value: JSON, schema: _CoreSchema) -> bool:
+    expected = _unwrapped_schema(schema).get("expected")
+    return expected is None or value is None or value in [getattr(each, "value", each) for each in expected]
+
+
+# _core/frozen.py: Read-only lists and dicts. They compare, print and encode like plain ones, and their copies are
+# plain.
 
 _READ_ONLY = "the value of a synchronized copy is read-only; change draft.value inside 'with copy.edit() as draft:'"
 # Stands for a key, field or item that does not exist, because None is a value.
@@ -1596,7 +2230,7 @@ def _reject_change(*_arguments: object, **_options: object) -> NoReturn:
 
 class _FrozenList(list[JSON]):
     __slots__ = ("_ids",)
-    # The ids of the items, once `_shared_items` has needed them.
+    # The ids of the items, once `shared_items.py` has needed them.
     _ids: array.array[int]
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -1636,9 +2270,9 @@ def _sort_fields(fields: dict[str, JSON]) -> None:
     dict.update(fields, items)
 
 
-# _shared_items.py: Finds the items that two long frozen lists share, without visiting them. A list keeps the ids of its
-# items in an array, which its changed copies inherit. Comparing two such arrays is about 100 times as fast as comparing
-# the items one by one.
+# _diffs/shared_items.py: Finds the items that two long frozen lists share, without visiting them. A list keeps the ids
+# of its items in an array, which its changed copies inherit. Comparing two such arrays is about 100 times as fast as
+# comparing the items one by one.
 
 # Visiting fewer items is faster than keeping their ids.
 _FEW_ITEMS = 128
@@ -1683,7 +2317,7 @@ def _item_ids(items: list[JSON]) -> array.array[int] | None:
     return items._ids
 
 
-# _sequence_diff.py: Finds the ranges in which two lists of lines or tokens differ.
+# _diffs/sequence_diff.py: Finds the ranges in which two lists of lines or tokens differ.
 
 # The start and the end in the old sequence, and those in the new one.
 _Gap = tuple[int, int, int, int]
@@ -1775,8 +2409,8 @@ def _traced_pairs(rows: list[dict[int, int]], diagonal: int, end: int) -> list[_
     return pairs[::-1]
 
 
-# _text_steps.py: Builds and applies text steps, whose offsets count bytes of UTF-8 (docs/internals/CopyProtocol.md,
-# "Patches").
+# _diffs/text_steps.py: Builds and applies text steps, whose offsets count bytes of UTF-8
+# (docs/internals/CopyProtocol.md, "Patches").
 
 # The shortest string without a line break that gets text steps.
 _MIN_TEXT_BYTES = 64
@@ -1825,7 +2459,7 @@ def _line_step(text: bytearray, step: dict[str, JSON]) -> dict[str, JSON]:
     return {"path": step["path"], "line": text.count(b"\n", 0, line_start) + 1, "old": old, "new": new}
 
 
-# _words.py: Words in a typed text (docs/internals/CopyProtocol.md, "Comparing texts").
+# _diffs/words.py: Words in a typed text (docs/internals/CopyProtocol.md, "Comparing texts").
 
 _SCRIPTS_WITHOUT_SPACES = re.compile(
     r"[\u0e00-\u109f\u1780-\u17ff\u1950-\u1b7f\u2e80-\u312f\u3190-\ua4cf\ua980-\uaadf\uf900-\ufaff\uff66-\uff9f"
@@ -1863,7 +2497,7 @@ def _splits_grapheme(text: str, index: int) -> bool:
     return unicodedata.category(text[index])[0] == "M" or bool(_INSIDE_EMOJI.match(text, index))
 
 
-# _text_diff.py: Finds the steps between two texts (docs/internals/CopyProtocol.md, "Comparing texts").
+# _diffs/text_diff.py: Finds the steps between two texts (docs/internals/CopyProtocol.md, "Comparing texts").
 
 _MAX_TEXT_STEPS = 1000
 _WORD_CHARACTERS = string.ascii_letters + string.digits
@@ -2024,7 +2658,7 @@ def _equal_end(first: str, second: str) -> int:
     return equal
 
 
-# _patches.py: Finds and applies exact patches between frozen values (docs/internals/CopyProtocol.md, "Patches").
+# _diffs/patches.py: Finds and applies exact patches between frozen values (docs/internals/CopyProtocol.md, "Patches").
 
 _Step = dict[str, JSON]
 
@@ -2298,614 +2932,7 @@ def _replace_items(items: JSON, step: _Step) -> None:
     _splice_list(items, start, end, step["new"])
 
 
-# _paths.py: Follows a path such as "/todos/id=3/title" through a value, as the hub does.
-
-_Path = tuple[str, ...]
-
-_PATH_SYNTAX = re.compile(r"(/([^/~]|~[01])*)*")
-_LIST_INDEX = re.compile("0|[1-9][0-9]*")
-
-
-def _parse_path(text: str) -> _Path:
-    if text == "":
-        return ()
-    if not isinstance(text, str) or not _PATH_SYNTAX.fullmatch(text):
-        raise ValueError(f'{text!r} is not a path such as "/todos/id=3/title"; build one with Edit.path')
-    return tuple(_path_segments(text))
-
-
-def _format_path(path: _Path) -> str:
-    return "".join(f"/{_escape_segment(segment)}" for segment in path)
-
-
-def _is_within(path: _Path, outer: _Path) -> bool:
-    """Whether `path` is at or below `outer`."""
-    return path[:len(outer)] == outer
-
-
-def _selects_by_id(segment: str) -> bool:
-    return segment.startswith("id=")
-
-
-def _has_selected_id(item: JSON, segment: str) -> bool:
-    return isinstance(item, dict) and type(item.get("id")) in (str, int) and f"id={item['id']}" == segment
-
-
-def _list_position(items: list[JSON], segment: str) -> int | None:
-    """The position that a segment selects, which may be the end. None if no item, or more than one, has the ID."""
-    if _selects_by_id(segment):
-        found = [index for index, item in enumerate(items) if _has_selected_id(item, segment)]
-        return found[0] if len(found) == 1 else None
-    if _LIST_INDEX.fullmatch(segment) and int(segment) <= len(items):
-        return int(segment)
-    return len(items) if segment == "-" else None
-
-
-def _part_at(value: JSON, path: _Path) -> JSON:
-    """Returns _ABSENT if the path leads nowhere."""
-    for segment in path:
-        if isinstance(value, dict):
-            value = value.get(segment, _ABSENT)
-        elif isinstance(value, list) and (index := _list_position(value, segment)) is not None and index < len(value):
-            value = value[index]
-        else:
-            return _ABSENT
-    return value
-
-
-# _core_schemas.py: Reads pydantic's core schemas, which say how a type is validated and serialized. It does not import
-# pydantic.
-
-_CoreSchema = dict[str, Any]
-
-_SCHEMA_COLLECTIONS = ("choices", "definitions", "fields", "steps")
-
-
-def _is_pydantic_type(model: object) -> bool:
-    """Whether it is a model or a dataclass of pydantic 2."""
-    return hasattr(model, "__pydantic_validator__")
-
-
-@functools.lru_cache(maxsize=1000)
-def _adapter_for(model: Any) -> Any:
-    return sys.modules["pydantic"].TypeAdapter(model)
-
-
-def _core_schema(model: Any) -> _CoreSchema:
-    # Reading the placeholder of a model with `defer_build` builds the schema.
-    return dict(_adapter_for(model).core_schema)
-
-
-def _inner_schemas(schema: _CoreSchema) -> Iterator[_CoreSchema]:
-    for name, part in schema.items():
-        if name in _SCHEMA_COLLECTIONS or name.endswith("schema"):
-            is_named = name in _SCHEMA_COLLECTIONS and isinstance(part, dict)
-            for each in part.values() if is_named else part if isinstance(part, list) else [part]:
-                # The member of a union can have a label.
-                inner = each[0] if isinstance(each, tuple) else each
-                if isinstance(inner, dict):
-                    yield inner
-
-
-def _all_schemas(schema: _CoreSchema, config: _CoreSchema | None = None) -> Iterator[tuple[_CoreSchema, _CoreSchema]]:
-    """Yields the schema and all that it contains, each with the config that applies to it."""
-    config = schema.get("config", config) or {}
-    yield schema, config
-    for inner in _inner_schemas(schema):
-        yield from _all_schemas(inner, config)
-
-
-def _has_own_serializer(schema: _CoreSchema) -> bool:
-    """Whether the program chooses the JSON. pydantic's serializers for paths, URLs and the like write what it reads."""
-    serializer = schema.get("serialization", {})
-    return serializer.get("type") == "format" or _is_programs_function(serializer.get("function"))
-
-
-def _has_own_validator(schema: _CoreSchema) -> bool:
-    function = schema.get("function")
-    validator = function.get("function") if isinstance(function, dict) else None
-    # pydantic builds some containers by calling their class.
-    return _is_programs_function(validator) and getattr(validator, "__module__", None) != "collections"
-
-
-def _runs_hooks(root: _CoreSchema) -> bool:
-    """Whether reading an instance's JSON can call the program's own code, which may have side effects."""
-    return any(_has_hook(schema) for schema, _ in _all_schemas(root))
-
-
-def _has_hook(schema: _CoreSchema) -> bool:
-    if _has_own_validator(schema) or schema.get("post_init") or schema.get("custom_init"):
-        return True
-    if schema.get("type") in ("model", "dataclass"):
-        return hasattr(schema["cls"], "__del__") or schema["cls"].__new__ is not object.__new__ or (
-            _has_own_serializer(schema) and _has_default_factory(schema))
-    # A default factory runs only for a field that the JSON lacks.
-    is_omitted = schema.get("serialization_exclude") or "serialization_exclude_if" in schema
-    return bool(is_omitted or schema.get("init") is False) and _has_default_factory(schema)
-
-
-def _has_default_factory(root: _CoreSchema) -> bool:
-    return any(schema.get("default_factory") not in (None, dict, list, set) for schema, _ in _all_schemas(root))
-
-
-def _is_programs_function(function: object) -> bool:
-    while isinstance(function, functools.partial):
-        function = function.func
-    module = getattr(function, "__module__", None) or ""
-    return function is not None and module.partition(".")[0] != "pydantic"
-
-
-@functools.lru_cache(maxsize=1000)
-def _can_hold_numeric_strings(model: Any) -> bool:
-    """Whether a pydantic type declares a quantity that it can store as a string."""
-    return any(
-        schema["type"] in ("decimal", "timedelta")
-        or (_has_own_serializer(schema) and _unwrapped_schema(schema)["type"] in ("int", "float"))
-        for schema, _ in _all_schemas(_core_schema(model)) if "type" in schema)
-
-
-def _unwrapped_schema(schema: _CoreSchema) -> _CoreSchema:
-    """The schema without its default, its validators and its None."""
-    while schema["type"] in ("default", "nullable", "function-before", "function-after", "function-wrap"):
-        schema = schema["schema"]
-    return schema
-
-
-# _field_names.py: Lets a model read a field with a one-way alias under the name that a write of the whole model gives
-# it. Such a field has two names in stored values, because a copy adds it under the name that the model reads. If both
-# are stored, the name that the model reads wins.
-
-_FIELD_LISTS = ("model-fields", "dataclass-args", "typed-dict")
-_WRAPPED_SCHEMAS = ("schema", "json_schema", "lax_schema", "arguments_schema")
-
-
-@dataclass(frozen=True)
-class _FieldNames:
-    attribute: str
-    schema: _CoreSchema
-    # In order of preference. An AliasPath has only its first name here.
-    read: tuple[str, ...]
-    # The names in a write of the whole model, and those of them that another field reads.
-    written: tuple[str, ...]
-    taken: tuple[str, ...]
-
-    @property
-    def others(self) -> tuple[str, ...]:
-        """The names that also mean this field, beside the one that a copy adds."""
-        return tuple(name for name in self.written if name != self.read[0] and name not in self.taken)
-
-
-def _field_names(fields: Mapping[str, _CoreSchema], config: Mapping[str, Any]) -> list[_FieldNames]:
-    paths = {name: _read_paths(name, field, config) for name, field in fields.items()}
-    readable = {path[0] for each in paths.values() for path in each}
-    found = []
-    for name, declared in fields.items():
-        read = tuple(path[0] for path in paths[name])
-        written = [declared.get("serialization_alias", name)]
-        # Outside a model, a dataclass is written without its aliases.
-        if declared.get("type") == "dataclass-field" and name not in written:
-            written.append(name)
-        if declared.get("serialization_exclude") or any(len(path) > 1 for path in paths[name]):
-            written = []
-        taken = tuple(each for each in written if each in readable and each not in read)
-        found.append(_FieldNames(name, declared.get("schema", {}), read, tuple(written), taken))
-    return found
-
-
-def _read_paths(name: str, field: _CoreSchema, config: Mapping[str, Any]) -> list[list[Any]]:
-    alias = field.get("validation_alias", name) if config.get("validate_by_alias") is not False else name
-    paths = [[alias]] if isinstance(alias, str) else alias if isinstance(alias[0], list) else [alias]
-    return [*paths, [name]] if config.get("validate_by_name") or config.get("populate_by_name") else paths
-
-
-def _named_fields(schema: _CoreSchema) -> dict[str, _CoreSchema]:
-    fields = schema.get("fields", {})
-    return fields if isinstance(fields, dict) else {field["name"]: field for field in fields}
-
-
-@dataclass(frozen=True)
-class _Readable:
-    value: JSON
-    # How well the stored value fits the schema, which selects the member of a union.
-    fit: float = 0
-    # The fields whose names have different values: each field, the name that is read and the name that is ignored.
-    hidden: tuple[tuple[str, str, str], ...] = ()
-
-
-_Results = dict[tuple[int, int], _Readable]
-
-
-class _NameReader:
-    def __init__(self, root: _CoreSchema) -> None:
-        self._root = root
-        self._definitions = {each["ref"]: each for each, _ in _all_schemas(root) if "ref" in each}
-        self._classes = {
-            id(each): (_field_names(_named_fields(each), config), config) for each, config in _all_schemas(root)
-            if each.get("type") in _FIELD_LISTS}
-        self.has_other_names = any(field.others for fields, _ in self._classes.values() for field in fields)
-
-    def readable(self, stored: JSON) -> _Readable:
-        """Gives each field the name that its model reads, at any depth. Does not change `stored`."""
-        return self._convert(stored, self._root, {}) if self.has_other_names else _Readable(stored)
-
-    def _convert(self, value: JSON, schema: _CoreSchema, results: _Results) -> _Readable:
-        if not isinstance(value, (dict, list)):
-            return _Readable(value)
-        # Without this cache, a recursive union would take exponential time.
-        key = (id(value), id(schema))
-        if key not in results:
-            results[key] = self._convert_container(value, schema, results)
-        return results[key]
-
-    def _convert_container(self, value: JSON, schema: _CoreSchema, results: _Results) -> _Readable:
-        kind = schema.get("type")
-        if kind == "definition-ref":
-            return self._convert(value, self._definitions[schema["schema_ref"]], results)
-        if kind in ("union", "tagged-union"):
-            members = (self._convert(value, member, results) for member in _inner_schemas(schema))
-            return max(members, key=lambda member: member.fit)
-        if kind == "chain":
-            return self._convert(value, schema["steps"][0], results)
-        for name in _WRAPPED_SCHEMAS:
-            if isinstance(schema.get(name), dict):
-                return self._convert(value, schema[name], results)
-        if isinstance(value, dict) and kind in _FIELD_LISTS:
-            return self._convert_fields(value, schema, results)
-        if isinstance(value, dict) and (kind in ("any", "dict") or "values_schema" in schema):
-            inner = schema.get("values_schema")
-            parts = [self._convert(item, inner, results) if inner else _Readable(item) for item in value.values()]
-            return _joined({name: part.value for name, part in zip(value, parts, strict=True)}, parts, len(value))
-        if isinstance(value, list) and kind not in _FIELD_LISTS and (schemas := _item_schemas(schema)):
-            parts = [
-                self._convert(item, schemas[min(index, len(schemas) - 1)], results) for index, item in enumerate(value)]
-            return _joined([part.value for part in parts], parts, 0)
-        return _Readable(value, 0 if kind in ("any", "list", "function-plain") else -math.inf)
-
-    def _convert_fields(self, stored: dict[str, JSON], schema: _CoreSchema, results: _Results) -> _Readable:
-        fields, config = self._classes[id(schema)]
-        ignores_extras = (schema.get("extra_behavior") or config.get("extra_fields_behavior") or "ignore") == "ignore"
-        value = dict(stored)
-        parts = []
-        for each in fields:
-            names = [name for name in (*each.read, *each.others) if name in stored]
-            if not names:
-                is_required = each.schema.get("type") != "default" and schema["type"] != "typed-dict"
-                parts.append(_Readable(None, -math.inf if is_required else 0))
-                continue
-            name, item = names[0], stored[names[0]]
-            part = self._convert(item, each.schema, results)
-            is_read = name in each.read
-            # Where it does no harm, the written name stays, because a program's own validator may look for it.
-            for other in () if ignores_extras else set(each.others) - {name if is_read else None}:
-                value.pop(other, None)
-            value[name if is_read else each.read[0]] = part.value
-            place = f"{config.get('title', 'TypedDict')}.{each.attribute}"
-            hidden = tuple(
-                (place, name, other) for other in each.written
-                if other in names and other not in each.taken and stored[other] != item)
-            # A member that reads the name itself is preferred.
-            fit = (1 if is_read else 0.99) if _fits_literal(item, each.schema) else -math.inf
-            parts += [part, _Readable(None, fit, hidden)]
-        if extras := schema.get("extras_schema"):
-            for name in value.keys() - {name for each in fields for name in each.read}:
-                parts.append(self._convert(stored[name], extras, results))
-                value[name] = parts[-1].value
-        return _joined(value, parts, 0)
-
-
-@functools.lru_cache(maxsize=1000)
-def _name_reader(model: Any) -> _NameReader:
-    return _NameReader(_core_schema(model))
-
-
-def _joined(value: JSON, parts: Iterable[_Readable], fit: float) -> _Readable:
-    hidden: dict[tuple[str, str, str], None] = {}
-    for part in parts:
-        fit += part.fit
-        hidden |= dict.fromkeys(part.hidden)
-    return _Readable(value, fit, tuple(hidden))
-
-
-def _item_schemas(schema: _CoreSchema) -> list[_CoreSchema]:
-    """The last schema also applies to all further items. A named tuple has arguments or fields."""
-    items = schema.get("items_schema") or schema.get("arguments_schema") or schema.get("fields") or []
-    return items if isinstance(items, list) else [items]
-
-
-def _fits_literal(value: JSON, schema: _CoreSchema) -> bool:
-    expected = _unwrapped_schema(schema).get("expected")
-    return expected is None or value is None or value in [getattr(each, "value", each) for each in expected]
-
-
-# _printable.py: Escapes the characters with which another agent's text could control a terminal or forge a line of a
-# log.
-
-# Control characters, line separators, bidirectional controls, and surrogates, which a stream can write as raw bytes.
-_UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
-_SHORT_ESCAPES = {"\n": r"\n", "\r": r"\r", "\t": r"\t"}
-
-
-def _printable(text: str) -> str:
-    """Returns one line, with escapes as in JSON."""
-    return _UNPRINTABLE.sub(lambda match: _SHORT_ESCAPES.get(match[0], f"\\u{ord(match[0]):04x}"), text)
-
-
-class _PrintableLines(str):
-    """A log message whose line breaks are the client's own, so the logger's filter keeps them."""
-
-    __slots__ = ()
-
-
-def _printable_lines(*lines: str) -> _PrintableLines:
-    return _PrintableLines("\n".join(map(_printable, lines)))
-
-
-def _printable_cause(error: Exception) -> Exception | None:
-    """The error to raise from. A traceback prints a cause unchanged, so one with such characters is left out."""
-    return None if _UNPRINTABLE.search(str(error).replace("\n", "")) else error
-
-
-class _PrintableError(Exception):
-    """An error whose message is safe to print. Its attributes keep the original text."""
-
-    def __str__(self) -> str:
-        return _printable(self._message())
-
-    def _message(self) -> str:
-        return super().__str__()
-
-
-def _escape_record(record: logging.LogRecord) -> bool:
-    """A logger's filter that makes each message and traceback safe to print."""
-    # If the message cannot be formatted, the handler reports that.
-    with contextlib.suppress(Exception):
-        message = record.getMessage()
-        if _UNPRINTABLE.search(message) and not isinstance(record.msg, _PrintableLines):
-            record.msg, record.args = _printable(message), ()
-    if record.exc_info:
-        lines = logging.Formatter().formatException(record.exc_info).split("\n")
-        if any(map(_UNPRINTABLE.search, lines)):
-            # Some handlers ignore `exc_text` and format the exception again.
-            record.exc_text, record.exc_info = "\n".join(map(_printable, lines)), None
-    return True
-
-
-# _errors.py: The exceptions that the clients raise, and the logger for errors that they handle.
-
-_log = logging.getLogger("moaiflow")
-_log.addFilter(_escape_record)
-
-# The hub's limit for the reason of a task's failure.
-_MAX_REASON_BYTES = 1024
-# The hub's limit for the delay before a retry.
-_MAX_RETRY_DELAY_MS = 366 * 86_400_000
-# The hub sends these statuses only after it has looked up the idempotency key, so they hold for all attempts.
-_CONCLUSIVE_STATUSES = (409, 412, 422)
-
-
-class HubError(_PrintableError):
-    """The hub rejected a request. The attributes come from its problem details (RFC 9457)."""
-
-    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
-        self.status = status
-        # A stable error code for programs to check.
-        self.code: str = problem.get("code", "unknown")
-        self.detail: str = problem.get("detail", "")
-        # A JSON Pointer to the invalid field.
-        self.field: str | None = problem.get("field")
-        # After a failed check or bound, up to 20 of the failed parts as they are now. Each has a `state_key`, a `path`,
-        # its `value` unless it is absent, and a `base` to write from. A large part has `value_bytes` instead of both.
-        self.failed: list[FailedPart] = problem.get("failed", [])
-        self.problem = problem
-        # The request's method and URL.
-        self.request = request
-        # Whether an earlier attempt of this request may have been applied.
-        self._was_retried = False
-        # Whether the write may have been applied despite this error. It must then not be repeated under a new id.
-        self._may_have_applied = _reports_applied_write(problem)
-        # Whether the hub refused a token from a function, which may later return a valid one.
-        self._awaits_token = False
-        location = f"{self.field}: " if self.field and self.field not in self.detail else ""
-        super().__init__(f"{status} {self.code}: {location}{self.detail}" + (f" ({request})" if request else ""))
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        # By default, unpickling passes only the message to __init__. That fails, and breaks a process pool.
-        return type(self), (self.status, self.problem, self.request)
-
-    def _note_lost_response(self) -> None:
-        """Records that an earlier attempt of the write has an unknown outcome."""
-        if self.status not in _CONCLUSIVE_STATUSES and not self._may_have_applied:
-            self._may_have_applied = True
-            self.args = (f"{self.args[0]}; an earlier attempt may have been applied, so check before you repeat it",)
-
-
-class LeaseLost(HubError):
-    """The lease expired, its agent failed, or its task ended. The hub rejects all further requests with its token."""
-
-
-class MergeConflict(HubError):
-    """A document write conflicts with the stored value, so nothing was written. Pass this error to `State.settle`."""
-
-    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
-        super().__init__(status, problem, request)
-        # The id under which the hub keeps the write, or None if it was not kept.
-        self.id: int | None = problem.get("conflict_id")
-        # The first 20 conflicts, with their values shortened, and the number of all of them.
-        self.conflicts: list[Conflict] = problem.get("conflicts", [])
-        self.conflict_count: int = problem.get("conflict_count", len(self.conflicts))
-
-
-class SchemaViolation(HubError):
-    """The value after a write would break the schema of its key's policy, so nothing was written."""
-
-    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
-        super().__init__(status, problem, request)
-        self.key: str = problem.get("state_key", "")
-        # Each has the `path` in the value, the schema's `rule` and a `message`.
-        self.violations: list[Violation] = problem.get("violations", [])
-
-
-class OutOfBounds(HubError):
-    """An increment's result would be below its `min` or above its `max`, so nothing was written.
-
-    A transaction raises it at once for a part that it has read. `failed` then has no `base`.
-    """
-
-    def __init__(self, status: int, problem: dict[str, JSON], request: str | None = None) -> None:
-        super().__init__(status, problem, request)
-        self.key: str = problem.get("state_key", "")
-        self.path: str = problem.get("path", "")
-        # The number before the increment, as it is stored. A `Decimal` or a `timedelta` is a string.
-        self.value: JSON = problem.get("value")
-
-
-class InvalidDocument(_PrintableError, ValueError):
-    """The value of a typed copy or transaction, or an edit of it, does not fit its type. A copy keeps working."""
-
-    def __init__(self, message: str, key: str, value: JSON) -> None:
-        super().__init__(message, key, value)
-        self.key = key
-        # The copy's value as plain JSON, without the invalid edit.
-        self.value = value
-
-    def _message(self) -> str:
-        return str(self.args[0])
-
-
-class TaskExpired(HubError):
-    """The task finished, and the hub has since removed it with its result."""
-
-
-class TaskNotCompleted(_PrintableError):
-    """The task has no result, because it is dead, cancelled or unfinished. `task` has its state and its failures."""
-
-    def __init__(self, task: Task) -> None:
-        super().__init__(task)
-        self.task = task
-
-    def _message(self) -> str:
-        state = self.task["state"]
-        failures = self.task["failures"]
-        cause = f" (last failure: {failures[-1]['reason']})" if failures else ""
-        advice = "requeue it to run it again" if state in ("dead", "cancelled") else "pass wait_ms to wait longer"
-        return f"task {self.task['id']} has no result because it is {state}{cause}; {advice}"
-
-
-class EditRejected(_PrintableError):
-    """The hub rejected an edit of a synchronized copy, so the copy no longer shows it."""
-
-    def __init__(self, code: str, detail: str, operations: list[Operation]) -> None:
-        super().__init__(code, detail, operations)
-        self.code = code
-        self.detail = detail
-        # The edit of a counter, set, map or register has operations, and that of a document has a patch.
-        self.operations = operations
-        self._patch: list[dict[str, JSON]] | Callable[[], list[dict[str, JSON]]] = []
-        # The id under which the hub keeps a conflicting edit for `State.settle`, and its first 20 conflicts.
-        self.conflict_id: int | None = None
-        self.conflicts: list[Conflict] = []
-        # The parts of the merged value that would have broken the key's schema.
-        self.violations: list[Violation] = []
-        # The number of later edits that were also rejected since the previous flush, and the first 100 of them.
-        self.other_count: int = 0
-        self.others: list[EditRejected] = []
-        # Whether `EditOutcome.wait` has raised it.
-        self._was_awaited = False
-
-    @property
-    def patch(self) -> list[dict[str, JSON]]:
-        if callable(patch := self._patch):
-            self._patch = patch = patch()
-        return patch
-
-    @patch.setter
-    def patch(self, patch: list[dict[str, JSON]]) -> None:
-        self._patch = patch
-
-    def _message(self) -> str:
-        return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")
-
-
-class _EditTooLarge(EditRejected, ValueError):
-    """The copy has refused an edit that the hub would reject for its size. Programs catch either base class."""
-
-    def __init__(self, detail: str) -> None:
-        super().__init__("value_too_large", detail, [])
-        self.args = (detail,)
-
-    def _message(self) -> str:
-        return self.detail
-
-
-class StoreError(_PrintableError):
-    """The store of a synchronized copy cannot be opened, saved or removed."""
-
-    def __init__(self, code: str, detail: str) -> None:
-        super().__init__(code, detail)
-        # One of store_locked, store_mismatch, store_too_new, store_damaged, store_failed and store_unsent.
-        self.code = code
-        self.detail = detail
-
-    def _message(self) -> str:
-        return self.detail
-
-
-class NotTheHub(HubError):
-    """Something else responded at the hub's address, such as a redirect, a login page or another server.
-
-    If the request was a write, check whether it was applied. A hub behind that server may have received it.
-    """
-
-
-class Unreachable(_PrintableError):
-    """The retries ran out. A write may or may not have been applied, and is safe to repeat with the same `id`."""
-
-
-class TaskFailure(Exception):
-    """Raise this from a handler or a `working` block to control whether and when the task is retried.
-
-    With `retry=False`, the task becomes dead at once. `after_ms` replaces the worker's backoff for this attempt.
-    """
-
-    def __init__(self, reason: str, *, retry: bool = True, after_ms: float | None = None) -> None:
-        super().__init__(reason)
-        self.retry = bool(retry)
-        self.after_ms: int | None = None
-        if after_ms is not None and not math.isnan(after_ms):
-            # A computed delay can be fractional or out of range, which the hub would reject.
-            self.after_ms = math.ceil(max(0, min(after_ms, _MAX_RETRY_DELAY_MS)))
-
-
-class WaitEnded(BaseException):
-    """`end_waits` interrupted the call. This is not an `Exception`, so it also ends loops that ignore all errors."""
-
-    # Whether an attempt of the interrupted request may have been applied.
-    _may_be_applied = True
-
-
-def _reports_applied_write(problem: dict[str, JSON]) -> bool:
-    """Whether the hub has handled the request before, and no longer has its response."""
-    if problem.get("code") == "trimmed":
-        # Hubs up to 0.5.0 have one code for this and for a stale base.
-        return "horizon" in problem and "state_key" not in problem
-    return problem.get("code") == "already_applied"
-
-
-def _is_transient(error: HubError | Unreachable) -> bool:
-    """Whether the same request may succeed later. Only the hub itself can reject a request for good."""
-    if isinstance(error, (NotTheHub, Unreachable)):
-        return True
-    return error.status in (408, 429) or error.status >= 500 or error._awaits_token
-
-
-def _failure_reason(error: BaseException) -> str:
-    """Describes an exception within the hub's limit for the reason of a failure."""
-    message = str(error).strip() if isinstance(error, TaskFailure) else ""
-    reason = message or "".join(traceback.format_exception_only(error)).strip()
-    return reason.encode(errors="replace")[:_MAX_REASON_BYTES].decode(errors="ignore")
-
-
-# _patterns.py: Translates pydantic's regular expressions for the hub, whose `\w`, `\d`, `\s` and `.` are those of
+# _typed/patterns.py: Translates pydantic's regular expressions for the hub, whose `\w`, `\d`, `\s` and `.` are those of
 # JavaScript.
 
 # The members of each class in Rust, which pydantic uses by default, and in Python.
@@ -3026,8 +3053,8 @@ class _PatternTranslator:
         return rf"(?:(?!{choices})[\s\S])" if is_negated else f"(?:{choices})"
 
 
-# _policy_schemas.py: Generates the JSON Schema of a policy: what a model reads, together with what it writes, in the
-# hub's dialect.
+# _typed/policy_schemas.py: Generates the JSON Schema of a policy: what a model reads, together with what it writes, in
+# the hub's dialect.
 
 # These keywords carry facts through pydantic's schema generation, which resolves aliases, generics and nested types.
 # They are a field's merge rule, the schemas of other forms that the model writes, and a mark on a string that adds up.
@@ -3285,7 +3312,7 @@ def _is_finite(value: JSON) -> bool:
     return not isinstance(value, float) or math.isfinite(value)
 
 
-# _merge_rules.py: The annotation that gives a field of a model a merge rule.
+# _typed/merge_rules.py: The annotation that gives a field of a model a merge rule.
 
 _RuleName = Literal["last", "sum", "set", "whole", "lines", "text"]
 _Format = Literal["text", "markdown", "yaml", "toml", "json", "code"]
@@ -3350,7 +3377,7 @@ class MergeRule:
         return generated | {_RULE_KEYWORD: rule}
 
 
-# _model_fields.py: Describes the fields of pydantic models and dataclasses in the same way.
+# _typed/model_fields.py: Describes the fields of pydantic models and dataclasses in the same way.
 
 @dataclass(frozen=True)
 class _ModelField:
@@ -3435,7 +3462,7 @@ def _item_key(annotations: Iterable[object]) -> str:
     return "id"
 
 
-# _quantities.py: Tells the strings that hold quantities, such as a Decimal, from texts that look alike, such as a
+# _typed/quantities.py: Tells the strings that hold quantities, such as a Decimal, from texts that look alike, such as a
 # postcode. Two equal changes of a quantity must conflict, because each side may have added to it. Those of a text count
 # once. In doubt, a string is a quantity, because a needless conflict loses nothing.
 
@@ -3527,7 +3554,7 @@ class _QuantityChanges:
             self._has_text = True
 
 
-# _samples.py: Invents values for a core schema of pydantic. Most of them fit, but a constraint or a validator can
+# _typed/samples.py: Invents values for a core schema of pydantic. Most of them fit, but a constraint or a validator can
 # reject any.
 
 # A recursive type ends at this depth. More samples for each type would slow down the opening of a copy.
@@ -3613,7 +3640,7 @@ class _Sampler:
         return self._definitions.get(schema.get("schema_ref"), schema)
 
 
-# _round_trips.py: Finds the fields that a model does not read back as it wrote them, and warns about them.
+# _typed/round_trips.py: Finds the fields that a model does not read back as it wrote them, and warns about them.
 
 _CLASS_SCHEMAS = ("model", "dataclass", "typed-dict")
 
@@ -3814,7 +3841,62 @@ def _round_trip_problem(value: object, write: Callable[[Any], Any], read: Callab
     return None
 
 
-# _dataclass_loading.py: Builds dataclasses from JSON and checks their types, with only the standard library.
+# _diffs/paths.py: Follows a path such as "/todos/id=3/title" through a value, as the hub does.
+
+_Path = tuple[str, ...]
+
+_PATH_SYNTAX = re.compile(r"(/([^/~]|~[01])*)*")
+_LIST_INDEX = re.compile("0|[1-9][0-9]*")
+
+
+def _parse_path(text: str) -> _Path:
+    if text == "":
+        return ()
+    if not isinstance(text, str) or not _PATH_SYNTAX.fullmatch(text):
+        raise ValueError(f'{text!r} is not a path such as "/todos/id=3/title"; build one with Edit.path')
+    return tuple(_path_segments(text))
+
+
+def _format_path(path: _Path) -> str:
+    return "".join(f"/{_escape_segment(segment)}" for segment in path)
+
+
+def _is_within(path: _Path, outer: _Path) -> bool:
+    """Whether `path` is at or below `outer`."""
+    return path[:len(outer)] == outer
+
+
+def _selects_by_id(segment: str) -> bool:
+    return segment.startswith("id=")
+
+
+def _has_selected_id(item: JSON, segment: str) -> bool:
+    return isinstance(item, dict) and type(item.get("id")) in (str, int) and f"id={item['id']}" == segment
+
+
+def _list_position(items: list[JSON], segment: str) -> int | None:
+    """The position that a segment selects, which may be the end. None if no item, or more than one, has the ID."""
+    if _selects_by_id(segment):
+        found = [index for index, item in enumerate(items) if _has_selected_id(item, segment)]
+        return found[0] if len(found) == 1 else None
+    if _LIST_INDEX.fullmatch(segment) and int(segment) <= len(items):
+        return int(segment)
+    return len(items) if segment == "-" else None
+
+
+def _part_at(value: JSON, path: _Path) -> JSON:
+    """Returns _ABSENT if the path leads nowhere."""
+    for segment in path:
+        if isinstance(value, dict):
+            value = value.get(segment, _ABSENT)
+        elif isinstance(value, list) and (index := _list_position(value, segment)) is not None and index < len(value):
+            value = value[index]
+        else:
+            return _ABSENT
+    return value
+
+
+# _typed/dataclass_loading.py: Builds dataclasses from JSON and checks their types, with only the standard library.
 
 # Takes a value and its path, and raises ValueError if the value does not fit.
 _Loader = Callable[[JSON, str], Any]
@@ -3976,7 +4058,7 @@ def _misfit(value: JSON, path: str, expected: str) -> ValueError:
     return ValueError(f"{path or 'the value'}: expected {expected}, but found {value!r:.60}")
 
 
-# _model_parts.py: A snapshot of a model instance, which links each of its objects to that object's JSON.
+# _typed/model_parts.py: A snapshot of a model instance, which links each of its objects to that object's JSON.
 
 class _Shape(enum.Enum):
     SCALAR = enum.auto()
@@ -4071,7 +4153,7 @@ class _Part:
         self.children = dict(enumerate(items))
 
 
-# _model_sources.py: Finds the part of a stored value that each part of a model instance was read from.
+# _typed/model_sources.py: Finds the part of a stored value that each part of a model instance was read from.
 
 # A field's value that more items share says little about any of them. The limit keeps the pairing linear.
 _MAX_SHARING_ITEMS = 16
@@ -4164,8 +4246,8 @@ def _pair_by_traits(firsts: Sequence[set[Hashable]], seconds: Sequence[set[Hasha
     return pairs
 
 
-# _unknown_fields.py: Adds to a model's JSON the fields of an earlier value that the model does not know. It never loads
-# the earlier value into the model, because validators can have side effects.
+# _typed/unknown_fields.py: Adds to a model's JSON the fields of an earlier value that the model does not know. It never
+# loads the earlier value into the model, because validators can have side effects.
 
 # The path of a scalar within an item, and its text.
 _Leaf = tuple[tuple[Hashable, ...], str]
@@ -4374,7 +4456,7 @@ def _pair_similar(news: dict[int, JSON], olds: dict[int, JSON]) -> dict[int, int
         if 2 * len(new_leaves[new] & old_leaves[old]) >= len(old_leaves[old])}
 
 
-# _typed_writes.py: Document writes of models, which keep the fields of their base that the models do not know.
+# _typed/typed_writes.py: Document writes of models, which keep the fields of their base that the models do not know.
 
 # A base that names a stored value starts with its revision. A cursor or a revision is its own position.
 _STORED_BASE = re.compile(r"r(\d+)-.*|((?:[0-9a-f]{16}-)?\d+)")
@@ -4475,8 +4557,8 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=lambda: setattr(_SENT_VALUES, "_lock", threading.Lock()))
 
 
-# _stored_values.py: Converts the models in a value for the shared state, and warns if a typed copy would read another
-# value.
+# _typed/stored_values.py: Converts the models in a value for the shared state, and warns if a typed copy would read
+# another value.
 
 _JSON_SCALARS = frozenset([str, int, float, bool, type(None)])
 
@@ -4599,7 +4681,8 @@ def _merged_versions(fields: dict[str, JSON], base: object) -> list[JSON] | None
         return None
 
 
-# _draft_edits.py: Changes the plain JSON of a transaction's draft in place, as the hub applies edits at a path.
+# _documents/draft_edits.py: Changes the plain JSON of a transaction's draft in place, as the hub applies edits at a
+# path.
 
 _PLAIN_ENCODER = json.JSONEncoder(allow_nan=False)
 # The default context would round a sum to 28 digits.
@@ -4670,7 +4753,7 @@ def _after_increment(current: JSON, by: float | str) -> JSON:
     return format(_EXACT_SUMS.add(_parse_decimal(current), _parse_decimal(str(by))), "f")
 
 
-# _bounds.py: The range that an increment's result must be in. It is checked as the hub checks it.
+# _documents/bounds.py: The range that an increment's result must be in. It is checked as the hub checks it.
 
 # A string holds a decimal number or an ISO 8601 duration.
 _Amount = float | decimal.Decimal | datetime.timedelta | str
@@ -4740,7 +4823,7 @@ def _magnitude(amount: _PlainAmount) -> decimal.Decimal:
     return _parse_decimal(str(amount))
 
 
-# _documents.py: The edits, bases and results of document writes. The hub does all merging.
+# _documents/writes.py: The edits, bases and results of document writes. The hub does all merging.
 
 _Side = Literal["stored", "written"]
 _SameChange = Literal["standard", "numeric_strings", "accept", "refuse"]
@@ -4927,10 +5010,6 @@ def _base_reference(base: _Base | None, key: str) -> str | int | None:
     return reference
 
 
-def _is_document_write(write: object) -> bool:
-    return isinstance(write, Mapping) and ("merge" in write or "edits" in write)
-
-
 def _prepared_writes(writes: Sequence[JSON] | None) -> list[JSON] | None:
     """Converts the models in `writes`, and the bases of document writes, which can be results of reads and writes."""
     return None if writes is None else list(map(_prepared_write, writes))
@@ -4948,7 +5027,7 @@ def _prepared_write(write: JSON) -> JSON:
     return _stored_write(write, is_merged=is_merged, base=base)
 
 
-# _endpoint.py: Validates the addresses of hubs and access tokens.
+# _http/endpoint.py: Validates the addresses of hubs and access tokens.
 
 _DEFAULT_URL = "http://127.0.0.1:8420"
 # Seconds for which an idle connection is reused. The hub closes it after 75 s, which the client notices. A router may
@@ -5030,7 +5109,7 @@ def _clean_token(token: str | None) -> str | None:
     return token or None
 
 
-# _folder.py: Finds the `moai-flow` binary, and finds or starts the hub of a data folder.
+# _http/folder.py: Finds the `moai-flow` binary, and finds or starts the hub of a data folder.
 
 # Seconds for `moai-flow open`, which itself waits 20 s for a hub to start.
 _OPEN_TIMEOUT = 60.0
@@ -5107,8 +5186,8 @@ class _FolderHub:
             raise Unreachable(f"cannot open the hub of {self._path}: {error}") from error
 
 
-# _older_hubs.py: Handles older hubs: omits the fields that the client adds by itself, and says when a call needs an
-# upgrade.
+# _http/older_hubs.py: Handles older hubs: omits the fields that the client adds by itself, and says when a call needs
+# an upgrade.
 
 # The consequence of omitting each field.
 _AUTOMATIC_FIELDS = {
@@ -5252,7 +5331,7 @@ def _is_unknown_route(error: HubError) -> bool:
     return error.code == "not_found" and error.detail.startswith("there is no /v1/")
 
 
-# _signals.py: Cooperates with the program's signal handlers.
+# _core/signals.py: Cooperates with the program's signal handlers.
 
 # The callbacks of the running workers with their process ids, and the handlers to restore after the last has returned.
 _stop_callbacks: list[tuple[int, Callable[[], None]]] = []
@@ -5323,7 +5402,7 @@ def _restore_handlers() -> None:
             signal.signal(number, handler)
 
 
-# _token_source.py: Keeps a client's access token, and gets a new one from the program's function.
+# _http/token_source.py: Keeps a client's access token, and gets a new one from the program's function.
 
 # A call that hangs keeps its thread. With this many, the client waits for them instead of starting another.
 _MAX_TOKEN_CALLS = 16
@@ -5431,7 +5510,7 @@ class _TokenSource:
             watcher()
 
 
-# _waits.py: Tracks the calls that wait for an event at the hub, so that they can be interrupted.
+# _http/waits.py: Tracks the calls that wait for an event at the hub, so that they can be interrupted.
 
 # Milliseconds that one request waits at the hub, which allows up to 60,000. A higher value saves requests. A lower
 # value gives fewer tasks to claims whose client has died.
@@ -5500,7 +5579,7 @@ class _LongPoll:
         return round(max(0, min(remaining, _MAX_WAIT_MS)))
 
 
-# _retry.py: Decides when a failed request is retried, at which hub, and which error the caller gets in the end.
+# _http/retry.py: Decides when a failed request is retried, at which hub, and which error the caller gets in the end.
 
 # The errors that a transport raises when a connection or a response is broken.
 _TRANSPORT_ERRORS = (OSError, http.client.HTTPException)
@@ -5656,82 +5735,7 @@ def _might_expect_proxy(host: str) -> bool:
     return is_configured and host not in ("localhost", "::1") and not host.startswith("127.")
 
 
-# _versions.py: The inputs and results of conflict resolution.
-
-@dataclass(frozen=True)
-class StateVersion:
-    """One agent's version of a key, for `Hub.resolve` and `Hub.conflicts`."""
-
-    key: str
-    value: JSON
-    agent: str
-    version: int
-    # Needs a time zone. The hub compares milliseconds.
-    timestamp: datetime.datetime
-    # The number of each agent's writes that this version has seen.
-    vector_clock: dict[str, int] | None = None
-    # Without a type, the `crdt` strategy infers it from the values.
-    crdt_type: CRDTType | None = None
-    # Orders versions with the same timestamp.
-    logical: int | None = field(default=None, repr=False)
-    metadata: dict[str, JSON] | None = field(default=None, repr=False)
-    # In a result, each agent's contribution. A later merge needs it unchanged.
-    crdt_state: JSON = field(default=None, repr=False)
-
-    @staticmethod
-    def _from_json(key: str, body: Mapping[str, JSON]) -> StateVersion:
-        # Python 3.10 does not parse "Z".
-        timestamp = datetime.datetime.fromisoformat(body["timestamp"].replace("Z", "+00:00"))
-        return StateVersion(
-            key, body["value"], body["agent_id"], body["version"], timestamp, body.get("vector_clock"),
-            body.get("crdt_type"), body.get("logical"), body.get("metadata"), body.get("crdt_state"))
-
-
-@dataclass(frozen=True)
-class Discarded:
-    """A version that lost a conflict, and the rule that decided it, such as `timestamp`."""
-
-    agent: str
-    version: int
-    rule: str
-
-
-@dataclass(frozen=True)
-class Resolution:
-    """The result of `Hub.resolve`. To merge more versions later, include `version` in the input, unchanged."""
-
-    value: JSON
-    version: StateVersion
-    # The concurrent versions that the `vector` strategy keeps beside the value.
-    siblings: list[StateVersion]
-    discarded: list[Discarded]
-
-    @staticmethod
-    def _from_json(body: ResolvedVersion) -> Resolution:
-        key = body["state_key"]
-        siblings = [StateVersion._from_json(key, sibling) for sibling in body.get("siblings", [])]
-        losers = body.get("metadata", {}).get("discarded", [])
-        discarded = [Discarded(loser["agent_id"], loser["version"], loser["rule"]) for loser in losers]
-        return Resolution(body["value"], StateVersion._from_json(key, body), siblings, discarded)
-
-
-def _version_fields(version: StateVersion | Mapping[str, JSON]) -> dict[str, JSON]:
-    """A version with the field names of the HTTP API."""
-    if isinstance(version, StateVersion):
-        fields = _without_none(**vars(version)) | {"value": version.value}
-    elif isinstance(version, Mapping):
-        fields = dict(version)
-    else:
-        raise TypeError(f"a version must be a StateVersion or a dict, such as a result's `version`, not {version!r}")
-    for name, wire_name in [("key", "state_key"), ("agent", "agent_id")]:
-        if name in fields and wire_name not in fields:
-            fields[wire_name] = fields.pop(name)
-    if isinstance(fields.get("timestamp"), datetime.datetime):
-        fields["timestamp"] = _timestamp(fields["timestamp"])
-    return fields
-
-
-# _lease_keeper.py: What the runtime needs from a worker to keep its leases while the worker is blocked.
+# _workers/lease_keeper.py: What the runtime needs from a worker to keep its leases while the worker is blocked.
 
 @dataclass(frozen=True)
 class _LeaseKeeper:
@@ -5749,7 +5753,8 @@ class _LeaseKeeper:
     renew: Callable[[str, dict[str, float]], Any]
 
 
-# _undelivered.py: Keeps the messages of cancelled `receive` calls, because the hub has no way to take a delivery back.
+# _http/undelivered.py: Keeps the messages of cancelled `receive` calls, because the hub has no way to take a delivery
+# back.
 
 # The swarm, the agent, and the `reply_to` of the call.
 _Mailbox = tuple[str, str, str | None]
@@ -5779,7 +5784,7 @@ class _Undelivered:
         return taken
 
 
-# _release.py: The client's version, which Tools/version writes.
+# _core/release.py: The client's version, which Tools/version writes.
 
 __version__ = "0.7.0"
 
@@ -5787,7 +5792,7 @@ __version__ = "0.7.0"
 _IDENTITY_HEADERS = {"User-Agent": f"moaiflow-python/{__version__}"}
 
 
-# _responses.py: Decodes responses, and tells the hub's own responses from those of proxies and other servers.
+# _http/responses.py: Decodes responses, and tells the hub's own responses from those of proxies and other servers.
 
 # The longest Retry-After that the client honours, in seconds. A server that asks for an hour is usually back sooner.
 _MAX_RETRY_AFTER = 10.0
@@ -5975,7 +5980,7 @@ def _parse_http_date(date: str) -> float:
     return email.utils.parsedate_to_datetime(date).replace(tzinfo=datetime.timezone.utc).timestamp()
 
 
-# _http_messages.py: Encodes HTTP/1.1 requests and parses responses (RFC 9112), without any I/O.
+# _http/http_messages.py: Encodes HTTP/1.1 requests and parses responses (RFC 9112), without any I/O.
 
 _MAX_LINE_BYTES = 65_536
 _MAX_FIELDS = 128
@@ -6121,7 +6126,7 @@ def _parse_status(line: str) -> tuple[str, int]:
     return start[1], int(start[2])
 
 
-# _socket_connection.py: Opens, uses and probes the sync client's connections.
+# _http/socket_connection.py: Opens, uses and probes the sync client's connections.
 
 _Transferred = TypeVar("_Transferred", int, bytes)
 
@@ -6661,8 +6666,8 @@ class _Executor:
             job()
 
 
-# _store_lock.py: The lock of a copy's store. Other processes are refused at once, and this process hands it from copy
-# to copy.
+# _copies/store_lock.py: The lock of a copy's store. Other processes are refused at once, and this process hands it from
+# copy to copy.
 
 # The most seconds to wait for a holder that is opening or closing.
 _HANDOVER_TIMEOUT = 30.0
@@ -6816,7 +6821,7 @@ def _store_locks() -> weakref.WeakSet[io.FileIO]:
     return locks
 
 
-# _store_file.py: The files of a copy's store: a lock, and a log of records with checksums
+# _copies/store_file.py: The files of a copy's store: a lock, and a log of records with checksums
 # (docs/internals/CopyStores.md).
 
 _STORE_VERSION = 1
@@ -7076,7 +7081,7 @@ def _sync_to_disk(descriptor: int) -> None:
             fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
 
 
-# _collection_changes.py: The changes that a collection reports, and the queue in which they wait for a reader.
+# _copies/collection_changes.py: The changes that a collection reports, and the queue in which they wait for a reader.
 
 _Row = TypeVar("_Row")
 
@@ -7139,7 +7144,8 @@ class _RowQueue:
             cursor=self._cursor)
 
 
-# _copy_changes.py: The changes that a synchronized copy reports, and the bounded queue in which they wait for a reader.
+# _copies/copy_changes.py: The changes that a synchronized copy reports, and the bounded queue in which they wait for a
+# reader.
 
 _MAX_QUEUED_CHANGES = 1000
 _MAX_LOST_EDITS = 100
@@ -7205,8 +7211,8 @@ def _combine_changes(changes: list[CopyChange], before: JSON, after: JSON) -> Co
         combined=[part for change in changes for part in change.combined][-_MAX_COMBINED_PARTS:])
 
 
-# _operations.py: Turns an edited counter, set, map or register into operations, and applies operations to a frozen
-# value.
+# _copies/operations.py: Turns an edited counter, set, map or register into operations, and applies operations to a
+# frozen value.
 
 _CopyKind = Literal["document", "counter", "set", "map", "register"]
 
@@ -7290,7 +7296,7 @@ def _element_identity(element: JSON) -> object:
     return element if type(element) in _PLAIN_ELEMENTS else _canonical_json(element)
 
 
-# _copy_status.py: The records in which a synchronized copy describes its connection and its undelivered edits.
+# _copies/copy_status.py: The records in which a synchronized copy describes its connection and its undelivered edits.
 
 @dataclass(frozen=True)
 class CopyStatus:
@@ -7362,82 +7368,8 @@ class _StatusQueue:
         return self._seen
 
 
-# _held_paths.py: The paths at which a copy shows its own pending edits instead of the confirmed value.
-
-# The names of nested fields. It never leads into a list.
-_HeldPath = tuple[str, ...]
-
-
-def _held_paths(before: JSON, patch: Sequence[_Step]) -> frozenset[_HeldPath]:
-    """The path of each step, cut before the first list index."""
-    paths = set()
-    for step in patch:
-        names = []
-        value = before
-        for name in _path_segments(step["path"]):
-            if not isinstance(value, dict):
-                break
-            names.append(name)
-            value = value.get(name)
-        paths.add(tuple(names))
-    return frozenset(paths)
-
-
-def _overlay(value: JSON, source: JSON, paths: Iterable[_HeldPath]) -> JSON:
-    """Returns `value` with what `source` has at the paths, or at a parent that is not an object in both."""
-    below: dict[str, list[_HeldPath]] = {}
-    for path in paths:
-        if not (path and isinstance(value, dict) and isinstance(source, dict)):
-            return source
-        below.setdefault(path[0], []).append(path[1:])
-    if not below or value is source:
-        return value
-    fields = _FrozenDict(value)
-    for name, rests in below.items():
-        item = _overlay(value.get(name, _ABSENT), source.get(name, _ABSENT), rests)
-        if item is _ABSENT:
-            dict.pop(fields, name, None)
-        else:
-            dict.__setitem__(fields, name, item)
-    if not fields.keys() <= value.keys():
-        _sort_fields(fields)
-    return fields
-
-
-class _PathSet:
-    """Tells whether a path is at, above or below one of its own. It has a path until each addition is removed."""
-
-    def __init__(self, paths: Iterable[_HeldPath] = ()) -> None:
-        self._paths: dict[_HeldPath, int] = {}
-        self._parents: dict[_HeldPath, int] = {}
-        self.add(paths)
-
-    def __bool__(self) -> bool:
-        return bool(self._paths)
-
-    def __iter__(self) -> Iterator[_HeldPath]:
-        return iter(self._paths)
-
-    def add(self, paths: Iterable[_HeldPath]) -> None:
-        self._count(paths, 1)
-
-    def remove(self, paths: Iterable[_HeldPath]) -> None:
-        self._count(paths, -1)
-
-    def overlaps(self, paths: Iterable[_HeldPath]) -> bool:
-        return bool(self._paths) and any(
-            path in self._parents or any(path[:length] in self._paths for length in range(len(path) + 1))
-            for path in paths)
-
-    def _count(self, paths: Iterable[_HeldPath], change: int) -> None:
-        for path in paths:
-            for length in range(len(path) + 1):
-                counts = self._paths if length == len(path) else self._parents
-                if count := counts.pop(path[:length], 0) + change:
-                    counts[path[:length]] = count
-
-
-# _moves.py: Moves a copy's steps and foreign steps past each other (docs/internals/CopyProtocol.md, "Moving a step").
+# _diffs/moves.py: Moves a copy's steps and foreign steps past each other (docs/internals/CopyProtocol.md, "Moving a
+# step").
 
 class _Collision(Exception):
     """Two steps change the same part, so only the hub can merge them."""
@@ -7527,7 +7459,82 @@ def _move_below(step: _Step, above: _Step) -> _Step:
     return step | {"path": f"{above['path']}/{index + len(above['new']) - len(above['old'])}{slash}{rest}"}
 
 
-# _pending_edits.py: The records that a synchronized copy keeps of its open drafts and its pending edits.
+# _copies/held_paths.py: The paths at which a copy shows its own pending edits instead of the confirmed value.
+
+# The names of nested fields. It never leads into a list.
+_HeldPath = tuple[str, ...]
+
+
+def _held_paths(before: JSON, patch: Sequence[_Step]) -> frozenset[_HeldPath]:
+    """The path of each step, cut before the first list index."""
+    paths = set()
+    for step in patch:
+        names = []
+        value = before
+        for name in _path_segments(step["path"]):
+            if not isinstance(value, dict):
+                break
+            names.append(name)
+            value = value.get(name)
+        paths.add(tuple(names))
+    return frozenset(paths)
+
+
+def _overlay(value: JSON, source: JSON, paths: Iterable[_HeldPath]) -> JSON:
+    """Returns `value` with what `source` has at the paths, or at a parent that is not an object in both."""
+    below: dict[str, list[_HeldPath]] = {}
+    for path in paths:
+        if not (path and isinstance(value, dict) and isinstance(source, dict)):
+            return source
+        below.setdefault(path[0], []).append(path[1:])
+    if not below or value is source:
+        return value
+    fields = _FrozenDict(value)
+    for name, rests in below.items():
+        item = _overlay(value.get(name, _ABSENT), source.get(name, _ABSENT), rests)
+        if item is _ABSENT:
+            dict.pop(fields, name, None)
+        else:
+            dict.__setitem__(fields, name, item)
+    if not fields.keys() <= value.keys():
+        _sort_fields(fields)
+    return fields
+
+
+class _PathSet:
+    """Tells whether a path is at, above or below one of its own. It has a path until each addition is removed."""
+
+    def __init__(self, paths: Iterable[_HeldPath] = ()) -> None:
+        self._paths: dict[_HeldPath, int] = {}
+        self._parents: dict[_HeldPath, int] = {}
+        self.add(paths)
+
+    def __bool__(self) -> bool:
+        return bool(self._paths)
+
+    def __iter__(self) -> Iterator[_HeldPath]:
+        return iter(self._paths)
+
+    def add(self, paths: Iterable[_HeldPath]) -> None:
+        self._count(paths, 1)
+
+    def remove(self, paths: Iterable[_HeldPath]) -> None:
+        self._count(paths, -1)
+
+    def overlaps(self, paths: Iterable[_HeldPath]) -> bool:
+        return bool(self._paths) and any(
+            path in self._parents or any(path[:length] in self._paths for length in range(len(path) + 1))
+            for path in paths)
+
+    def _count(self, paths: Iterable[_HeldPath], change: int) -> None:
+        for path in paths:
+            for length in range(len(path) + 1):
+                counts = self._paths if length == len(path) else self._parents
+                if count := counts.pop(path[:length], 0) + change:
+                    counts[path[:length]] = count
+
+
+# _copies/pending_edits.py: The records that a synchronized copy keeps of its open drafts and its pending edits.
 
 @dataclass(slots=True)
 class _RunEnd:
@@ -7632,7 +7639,7 @@ def _chained_groups(edits: Iterable[_PendingEdit]) -> list[list[_PendingEdit]]:
     return groups
 
 
-# _earlier_ids.py: The IDs under which a stored copy sends the edits of earlier openings
+# _copies/earlier_ids.py: The IDs under which a stored copy sends the edits of earlier openings
 # (docs/internals/CopyProtocol.md, "Stores").
 
 _RESTORED_DETAIL = (
@@ -7668,7 +7675,7 @@ def _operated_parts(edit: _PendingEdit) -> list[object]:
         for operation in edit.operations if operation["op"] != "increment"]
 
 
-# _appends.py: Appends to a text of a document (docs/internals/CopyProtocol.md, "Appending").
+# _copies/appends.py: Appends to a text of a document (docs/internals/CopyProtocol.md, "Appending").
 
 _MAX_KNOWN_ITEMS = 256
 
@@ -7744,7 +7751,8 @@ class _AppendBurst:
         return _PendingEdit(number, None, now, [], patch, [], self.held, rules=self.target.rules, continues_run=True)
 
 
-# _copy_policy.py: The settings of a swarm that a copy must know: the size limit, and which strings are typed texts.
+# _copies/copy_policy.py: The settings of a swarm that a copy must know: the size limit, and which strings are typed
+# texts.
 
 # The limit of a swarm whose hub has not stated one.
 _DEFAULT_VALUE_BYTES = 512 << 10
@@ -7794,8 +7802,8 @@ def _matches_pattern(segments: list[str], pattern: list[str]) -> bool:
         wanted in ("*", segment) for segment, wanted in zip(segments, pattern, strict=True))
 
 
-# _previews.py: The value that a map, register or document shows (docs/internals/CopyProtocol.md, "The value that a copy
-# shows").
+# _copies/previews.py: The value that a map, register or document shows (docs/internals/CopyProtocol.md, "The value that
+# a copy shows").
 
 # One update moves at most this many pairs of steps, which takes about a second. Then the previews are dropped.
 _MAX_MOVES = 500_000
@@ -8020,7 +8028,7 @@ def _with_previews(value: JSON, edits: Sequence[_PendingEdit]) -> JSON:
     return _patched(value, steps)
 
 
-# _text_runs.py: Where a copy is typing and appending (docs/internals/CopyProtocol.md, "Runs" and "Typing").
+# _copies/text_runs.py: Where a copy is typing and appending (docs/internals/CopyProtocol.md, "Runs" and "Typing").
 
 _MAX_APPEND_ENDS = 64
 # The seconds after which an append starts a new run, and after which a run is no longer refused.
@@ -8148,8 +8156,8 @@ class _TextRuns:
         return run if run.has_place(step["at"], shown) else None
 
 
-# _value_sizes.py: Keeps the size of a copy's value in bytes of canonical JSON, without encoding the whole value for
-# each edit.
+# _copies/value_sizes.py: Keeps the size of a copy's value in bytes of canonical JSON, without encoding the whole value
+# for each edit.
 
 class _SizeMeter:
     """It measures only when asked, so a copy that makes no edits pays nothing."""
@@ -8203,8 +8211,8 @@ def _items_size(items: list[JSON]) -> int:
     return _json_size(items) - 1 if items else 0
 
 
-# _edits.py: The values of a synchronized copy: the confirmed value, the pending edits, and the value that the copy
-# shows.
+# _copies/edits.py: The values of a synchronized copy: the confirmed value, the pending edits, and the value that the
+# copy shows.
 
 _MAX_PENDING_EDITS = 10_000
 # The base of an operation of a stored copy that has never connected.
@@ -8555,7 +8563,8 @@ def _rejection_of(edit: _PendingEdit, rejection: dict[str, JSON]) -> EditRejecte
     return error
 
 
-# _edit_requests.py: Selects and encodes the edits of a copy's next request (docs/internals/CopyProtocol.md, "Edits").
+# _copies/edit_requests.py: Selects and encodes the edits of a copy's next request (docs/internals/CopyProtocol.md,
+# "Edits").
 
 _MAX_REQUEST_EDITS = 1000
 _MAX_REQUEST_BYTES = 1 << 20
@@ -8644,7 +8653,8 @@ def _request_size(edit: dict[str, JSON]) -> int:
     return _json_size(edit)
 
 
-# _text_editor.py: Turns an editor's keys and a program's appends into edits (docs/internals/CopyProtocol.md, "Typing").
+# _copies/text_editor.py: Turns an editor's keys and a program's appends into edits (docs/internals/CopyProtocol.md,
+# "Typing").
 
 class _TextEditor:
     """Its methods return None if nothing has changed, and raise as `_EditLog.add` does. The caller locks."""
@@ -8709,8 +8719,8 @@ class _TextEditor:
         return edit
 
 
-# _copy_state.py: One copy's side of the protocol (docs/internals/CopyProtocol.md). It has no I/O and no clock. The
-# caller locks.
+# _copies/copy_state.py: One copy's side of the protocol (docs/internals/CopyProtocol.md). It has no I/O and no clock.
+# The caller locks.
 
 _MAX_SYNC_REQUESTS = 1000
 # The seconds between the requests of a run, in which its edits gather.
@@ -9016,8 +9026,8 @@ def _cursor_revision(cursor: str) -> int:
     return int(cursor.rpartition("-")[2])
 
 
-# _store_records.py: Converts between a copy's state and the records of its store (docs/internals/CopyStores.md). It has
-# no I/O. `clock_offset` is the wall clock minus the monotonic clock, in seconds.
+# _copies/store_records.py: Converts between a copy's state and the records of its store (docs/internals/CopyStores.md).
+# It has no I/O. `clock_offset` is the wall clock minus the monotonic clock, in seconds.
 
 _MAX_REFUSED_EDITS = 10_000
 # With more unsaved steps of the confirmed value, the next record has the whole value instead.
@@ -9214,7 +9224,7 @@ def _refused_patch(edits: list[_PendingEdit]) -> list[_Step]:
     return patch
 
 
-# _copy_store.py: Saves a copy or a collection in the background.
+# _copies/copy_store.py: Saves a copy or a collection in the background.
 
 class _Recorder(Protocol):
     """Converts between the state in memory and the records of a store."""
@@ -9354,7 +9364,7 @@ class _CopyStore(Generic[_SomeRecorder]):
             report()
 
 
-# _live_view.py: The state that copies and collections have in common, because they share a stream.
+# _copies/live_view.py: The state that copies and collections have in common, because they share a stream.
 
 _Queue = TypeVar("_Queue")
 
@@ -9527,7 +9537,7 @@ class _Dispatcher:
         return None
 
 
-# _model_types.py: Converts between JSON and the type of a typed copy, which is a pydantic model or a dataclass.
+# _typed/model_types.py: Converts between JSON and the type of a typed copy, which is a pydantic model or a dataclass.
 
 _ModelClass = type[Any]
 _SHOWN_PROBLEMS = 5
@@ -9634,7 +9644,7 @@ def _describe_invalid(error: Exception) -> str:
     return "; ".join(problems[:_SHOWN_PROBLEMS]) + (f"; and {rest} more" if rest > 0 else "")
 
 
-# _row_maps.py: An immutable mapping whose changed versions are cheap.
+# _copies/row_maps.py: An immutable mapping whose changed versions are cheap.
 
 _Mapped = TypeVar("_Mapped")
 
@@ -9690,7 +9700,7 @@ def _overlaid(base: dict[str, _Mapped], recent: dict[str, Any]) -> dict[str, _Ma
     return merged
 
 
-# _live_collection.py: The rows of one collection, and how the hub's events change them. It has no I/O.
+# _copies/live_collection.py: The rows of one collection, and how the hub's events change them. It has no I/O.
 
 _NO_ROW = _RowVersion()
 
@@ -9761,7 +9771,7 @@ class _LiveCollection(_LiveView[_RowQueue]):
             return _RowVersion(row, misfit=misfit)
 
 
-# _callers.py: Tells apart the threads and asyncio tasks that share an object.
+# _core/callers.py: Tells apart the threads and asyncio tasks that share an object.
 
 class _Caller:
     """A thread or a task. Only contexts refer to it, so it disappears with a handler whose thread is reused."""
@@ -9803,7 +9813,7 @@ def _running_task() -> object:
         return None
 
 
-# _rejections.py: Decides which caller of a copy learns of each rejected edit.
+# _copies/rejections.py: Decides which caller of a copy learns of each rejected edit.
 
 _MAX_OTHER_REJECTIONS = 100
 
@@ -9923,7 +9933,8 @@ def _combined_rejection(*groups: _Rejections) -> EditRejected | None:
     return first.with_traceback(None)
 
 
-# _live_copy.py: Reports what happens to one copy: to the log, to its waiting callers and to the readers of its changes.
+# _copies/live_copy.py: Reports what happens to one copy: to the log, to its waiting callers and to the readers of its
+# changes.
 
 class _LiveCopy(_LiveView[_ChangeQueue]):
     """The caller locks."""
@@ -10033,7 +10044,7 @@ class _LiveCopy(_LiveView[_ChangeQueue]):
         self.notify()
 
 
-# _copy_requests.py: The requests that a client sends for its copies.
+# _copies/copy_requests.py: The requests that a client sends for its copies.
 
 @dataclass
 class _CopyRequest:
@@ -10097,8 +10108,8 @@ def _create_request(copy: _LiveCopy) -> _CopyRequest:
     return _CopyRequest("/batch", body, "keys", [copy], idempotency_key=f"create-{copy.id}")
 
 
-# _copy_roster.py: The copies and collections that share one stream, and the requests that are due. It has no I/O and no
-# clock.
+# _copies/copy_roster.py: The copies and collections that share one stream, and the requests that are due. It has no I/O
+# and no clock.
 
 _MAX_COPIES_PER_REQUEST = 1000
 _View = TypeVar("_View", bound=_AnyView)
@@ -10446,7 +10457,7 @@ def _of_first_agent(copies: Iterable[_View]) -> list[_View]:
     return [first, *itertools.islice(alike, _MAX_COPIES_PER_REQUEST - 1)]
 
 
-# _consistency.py: Session consistency: in a cluster, a client reads its own writes on whichever hub it reaches.
+# _http/consistency.py: Session consistency: in a cluster, a client reads its own writes on whichever hub it reaches.
 
 _SWARM_PATH = re.compile(r"/v1/swarms/([^/?]+)")
 _CURSOR = re.compile(r"([0-9a-f]{16})-([0-9]{1,19})")
@@ -11308,7 +11319,7 @@ def _close_copies(copies: Sequence[_ViewLifecycle[Any]]) -> None:
         raise errors[0]
 
 
-# _changes.py: A change is some writes, and the checks of the values that they rely on.
+# _documents/changes.py: A change is some writes, and the checks of the values that they rely on.
 
 if TYPE_CHECKING:
     import typing_extensions
@@ -11389,7 +11400,7 @@ def _log_warning_of(subject: str, response: Mapping[str, JSON]) -> None:
         _log.warning("%s %s: %s", subject, response["id"], warning)
 
 
-# _policies.py: Turns a model and the merge rules in its annotations into a key policy, and reports what setting a
+# _typed/policies.py: Turns a model and the merge rules in its annotations into a key policy, and reports what setting a
 # policy did.
 
 def policy_for(pattern: str, model: type[Any]) -> Policy:
@@ -11604,8 +11615,8 @@ def _is_zero(default: JSON) -> bool:
     return not default
 
 
-# _collection_store.py: The store of a collection. It is only a cache, so a log that is damaged or has another query is
-# emptied.
+# _copies/collection_store.py: The store of a collection. It is only a cache, so a log that is damaged or has another
+# query is emptied.
 
 class _CollectionFile(_StoreFile):
     """Its log has its own name, so that even a damaged one cannot be mistaken for a copy's."""
@@ -12006,7 +12017,7 @@ def _listed(values: JSON) -> JSON:
     return sorted(values, key=_encode_json)
 
 
-# _task_retries.py: Decides when a task is retried after its handler has failed.
+# _workers/task_retries.py: Decides when a task is retried after its handler has failed.
 
 # Seconds by which the hub's clock may fall behind the worker's during a retry delay.
 _CLOCK_MARGIN = 0.25
@@ -12057,9 +12068,9 @@ class _TaskRetries:
             del self._due_at[oldest]
 
 
-# _frames.py: Reads the stacks of running threads. In CPython 3.11 and 3.12, a read of a frame holds a raw pointer into
-# the other thread's stack. If the read runs a finalizer, that can release the GIL. The other thread then reuses the
-# memory, and the read returns an arbitrary object or crashes. So no read here may run a finalizer.
+# _workers/frames.py: Reads the stacks of running threads. In CPython 3.11 and 3.12, a read of a frame holds a raw
+# pointer into the other thread's stack. If the read runs a finalizer, that can release the GIL. The other thread then
+# reuses the memory, and the read returns an arbitrary object or crashes. So no read here may run a finalizer.
 
 _READ_VALUES = "__moaiflow_read_values__"
 
@@ -12110,9 +12121,9 @@ def _read_atomically(*reads: Callable[[], Any]) -> list[Any]:
         raise
 
 
-# _thread_monitor.py: Observes the starts and waits of threads through `sys.monitoring`, for free-threaded Python.
-# There, reading another thread's stack can crash the interpreter, so each thread describes its own waits. A new thread
-# also inherits the context there, which would let it share the locks of the block that happened to start it.
+# _workers/thread_monitor.py: Observes the starts and waits of threads through `sys.monitoring`, for free-threaded
+# Python. There, reading another thread's stack can crash the interpreter, so each thread describes its own waits. A new
+# thread also inherits the context there, which would let it share the locks of the block that happened to start it.
 
 # The other ids are reserved for debuggers, coverage tools, profilers and optimizers.
 _MONITORING_IDS = (4, 3)
@@ -12165,9 +12176,9 @@ class _ThreadMonitor:
             calls.pop()[1].__exit__(None, None, None)
 
 
-# _thread_waits.py: Finds out whether another thread is waiting for the current one. A new thread does not inherit the
-# scope of locks, and Python does not record which thread started it. Only the stacks show that one thread cannot
-# continue until another has finished.
+# _workers/thread_waits.py: Finds out whether another thread is waiting for the current one. A new thread does not
+# inherit the scope of locks, and Python does not record which thread started it. Only the stacks show that one thread
+# cannot continue until another has finished.
 
 # The functions that wait for threads or futures, by module and name, with the variable that holds them.
 _WAITING_FUNCTIONS = {
@@ -12252,8 +12263,8 @@ def _function_of(frame: FrameType) -> tuple[str, str]:
     return frame.f_globals.get("__name__", ""), frame.f_code.co_name
 
 
-# _scopes.py: Tells the handlers and `locked` blocks of one agent apart, so that their reservations exclude each other.
-# Two reservations of one agent conflict unless one scope is a prefix of the other.
+# _workers/scopes.py: Tells the handlers and `locked` blocks of one agent apart, so that their reservations exclude each
+# other. Two reservations of one agent conflict unless one scope is a prefix of the other.
 
 _MAX_SCOPE_DEPTH = 32
 # The first and the longest interval between checks whether a block's thread has begun to wait for this thread.
@@ -12920,50 +12931,9 @@ def _answer_fields(answer: Answer) -> dict[str, JSON]:
     return fields
 
 
-# _edit_outcomes.py: The handle with which a program follows one edit of a synchronized copy.
-
-class _EditOwner(Protocol):
-    def _wait_for_edit(self, edit: _PendingEdit | None, timeout: float | None) -> Any: ...
-
-
-class EditOutcome:
-    """Tells whether the hub has accepted one edit. Get it from `Draft.outcome`."""
-
-    __slots__ = ("_copy", "_edit")
-
-    def __init__(self, copy: _EditOwner, edit: _PendingEdit | None) -> None:
-        self._copy = copy
-        # None if the draft changed nothing.
-        self._edit = edit
-
-    def __repr__(self) -> str:
-        return f"<EditOutcome {self.status}>"
-
-    @property
-    def status(self) -> Literal["pending", "accepted", "rejected"]:
-        """A draft that changed nothing counts as accepted."""
-        if self._edit is not None and not self._edit.is_decided:
-            return "pending"
-        return "accepted" if self.rejection is None else "rejected"
-
-    @property
-    def rejection(self) -> EditRejected | None:
-        return None if self._edit is None else self._edit.rejection
-
-    def wait(self, timeout: float | None = None) -> Any:
-        """Waits until the hub has accepted the edit. With asyncio, await the result.
-
-        Raises:
-            EditRejected: The hub has rejected the edit. Its author's next `flush`, or `close`, also raises it.
-            TimeoutError: The edit is still pending after `timeout` seconds. The copy keeps it and retries.
-            Unreachable: There is no `timeout`, and there was no progress for the client's `patience`.
-        """
-        return self._copy._wait_for_edit(self._edit, timeout)
-
-
-# _thawed.py: The editable lists and dicts of a draft. Each is a shallow copy that thaws a child when code first reaches
-# it. Code that bypasses their methods, as `heapq` does, can get a child that is still frozen. Changing that child
-# raises TypeError, so the change is neither lost nor visible in the copy's value.
+# _diffs/thawed.py: The editable lists and dicts of a draft. Each is a shallow copy that thaws a child when code first
+# reaches it. Code that bypasses their methods, as `heapq` does, can get a child that is still frozen. Changing that
+# child raises TypeError, so the change is neither lost nor visible in the copy's value.
 
 _FROZEN_TYPES = (_FrozenDict, _FrozenList)
 
@@ -13113,7 +13083,48 @@ def _close_thawed(container: JSON) -> None:
     container.__class__ = _ClosedDict if isinstance(container, dict) else _ClosedList
 
 
-# _drafts.py: The draft of an edit, and the conversion of its value to a frozen value.
+# _copies/edit_outcomes.py: The handle with which a program follows one edit of a synchronized copy.
+
+class _EditOwner(Protocol):
+    def _wait_for_edit(self, edit: _PendingEdit | None, timeout: float | None) -> Any: ...
+
+
+class EditOutcome:
+    """Tells whether the hub has accepted one edit. Get it from `Draft.outcome`."""
+
+    __slots__ = ("_copy", "_edit")
+
+    def __init__(self, copy: _EditOwner, edit: _PendingEdit | None) -> None:
+        self._copy = copy
+        # None if the draft changed nothing.
+        self._edit = edit
+
+    def __repr__(self) -> str:
+        return f"<EditOutcome {self.status}>"
+
+    @property
+    def status(self) -> Literal["pending", "accepted", "rejected"]:
+        """A draft that changed nothing counts as accepted."""
+        if self._edit is not None and not self._edit.is_decided:
+            return "pending"
+        return "accepted" if self.rejection is None else "rejected"
+
+    @property
+    def rejection(self) -> EditRejected | None:
+        return None if self._edit is None else self._edit.rejection
+
+    def wait(self, timeout: float | None = None) -> Any:
+        """Waits until the hub has accepted the edit. With asyncio, await the result.
+
+        Raises:
+            EditRejected: The hub has rejected the edit. Its author's next `flush`, or `close`, also raises it.
+            TimeoutError: The edit is still pending after `timeout` seconds. The copy keeps it and retries.
+            Unreachable: There is no `timeout`, and there was no progress for the client's `patience`.
+        """
+        return self._copy._wait_for_edit(self._edit, timeout)
+
+
+# _copies/drafts.py: The draft of an edit, and the conversion of its value to a frozen value.
 
 _Value = TypeVar("_Value")
 
@@ -13254,73 +13265,7 @@ class _Sealer:
         return items
 
 
-# _field_writes.py: Finds the top-level fields that a transaction has changed in an object, so that it need not send the
-# others.
-
-# With more changed fields, the whole object is sent, because each edit costs the hub a pass over the fields.
-_MAX_FIELD_EDITS = 16
-# The errors that depend on the form of a write, or name a place in it.
-_FORM_ERRORS = ("malformed", "invalid", "too_large", "value_too_large")
-
-
-class _ObjectWrite(dict[str, JSON]):
-    """The write of a whole object. If the whole key is checked, `edits` have the same effect."""
-
-    edits: list[dict[str, JSON]]
-
-
-@dataclass(frozen=True)
-class _FieldChanges:
-    seen: dict[str, JSON]
-    # The plain copy of the changed object. It shares the other fields with `seen`.
-    value: dict[str, JSON]
-    names: list[str]
-
-    @staticmethod
-    def between(seen: JSON, draft: JSON) -> _FieldChanges | None:
-        """Returns None unless both are objects that differ in few fields, and the draft is valid."""
-        if type(seen) is not dict or type(draft) is not dict or not set(map(type, draft)) <= {str}:
-            return None
-        try:
-            # Unlike `==`, marshal tells 1 from 1.0 and True. Its version 2 does not depend on the identity of objects.
-            written = {
-                name: item for name, item in draft.items()
-                if name not in seen or marshal.dumps(item, 2) != marshal.dumps(seen[name], 2)}
-            names = [*written, *sorted(seen.keys() - draft.keys())]
-            if len(names) > _MAX_FIELD_EDITS:
-                return None
-            written = _plain_copy(written)
-        except (TypeError, ValueError):
-            return None
-        return _FieldChanges(seen, {name: written[name] if name in written else seen[name] for name in draft}, names)
-
-    def write(self, key: str) -> _ObjectWrite | None:
-        """Returns None if nothing has changed."""
-        if all(_is_same(self.value.get(name, _ABSENT), self.seen.get(name, _ABSENT)) for name in self.names):
-            return None
-        write = _ObjectWrite(state_key=key, merge=self.value)
-        write.edits = [
-            {"op": "set", "path": _format_path((name,)), "value": self.value[name]} if name in self.value
-            else {"op": "remove", "path": _format_path((name,))}
-            for name in self.names]
-        return write
-
-
-def _as_field_edits(writes: Sequence[Mapping[str, JSON]]) -> list[Mapping[str, JSON]] | None:
-    """Returns None if no write has a shorter form."""
-    if not any(isinstance(write, _ObjectWrite) for write in writes):
-        return None
-    return [
-        {"state_key": write["state_key"], "edits": write.edits} if isinstance(write, _ObjectWrite) else write
-        for write in writes]
-
-
-def _needs_whole_values(error: HubError) -> bool:
-    """Whether rejected edits must be sent again as whole values, so that the error is about the program's value."""
-    return error.code in _FORM_ERRORS and not error._may_have_applied
-
-
-# _model_edits.py: The draft of a typed copy. It repeats in the stored value what the program has changed in an
+# _copies/model_edits.py: The draft of a typed copy. It repeats in the stored value what the program has changed in an
 # instance.
 
 class _TypedDraft(Draft[_Value]):
@@ -13579,6 +13524,72 @@ def _similar_items(news: dict[int, _Part], olds: dict[int, _Part]) -> dict[int, 
     return {
         new_indexes[first]: old_items[second] for first, second in _pair_by_traits(new_traits, old_traits).items()
         if 2 * len(new_traits[first] & old_traits[second]) >= len(old_traits[second])}
+
+
+# _transactions/field_writes.py: Finds the top-level fields that a transaction has changed in an object, so that it need
+# not send the others.
+
+# With more changed fields, the whole object is sent, because each edit costs the hub a pass over the fields.
+_MAX_FIELD_EDITS = 16
+# The errors that depend on the form of a write, or name a place in it.
+_FORM_ERRORS = ("malformed", "invalid", "too_large", "value_too_large")
+
+
+class _ObjectWrite(dict[str, JSON]):
+    """The write of a whole object. If the whole key is checked, `edits` have the same effect."""
+
+    edits: list[dict[str, JSON]]
+
+
+@dataclass(frozen=True)
+class _FieldChanges:
+    seen: dict[str, JSON]
+    # The plain copy of the changed object. It shares the other fields with `seen`.
+    value: dict[str, JSON]
+    names: list[str]
+
+    @staticmethod
+    def between(seen: JSON, draft: JSON) -> _FieldChanges | None:
+        """Returns None unless both are objects that differ in few fields, and the draft is valid."""
+        if type(seen) is not dict or type(draft) is not dict or not set(map(type, draft)) <= {str}:
+            return None
+        try:
+            # Unlike `==`, marshal tells 1 from 1.0 and True. Its version 2 does not depend on the identity of objects.
+            written = {
+                name: item for name, item in draft.items()
+                if name not in seen or marshal.dumps(item, 2) != marshal.dumps(seen[name], 2)}
+            names = [*written, *sorted(seen.keys() - draft.keys())]
+            if len(names) > _MAX_FIELD_EDITS:
+                return None
+            written = _plain_copy(written)
+        except (TypeError, ValueError):
+            return None
+        return _FieldChanges(seen, {name: written[name] if name in written else seen[name] for name in draft}, names)
+
+    def write(self, key: str) -> _ObjectWrite | None:
+        """Returns None if nothing has changed."""
+        if all(_is_same(self.value.get(name, _ABSENT), self.seen.get(name, _ABSENT)) for name in self.names):
+            return None
+        write = _ObjectWrite(state_key=key, merge=self.value)
+        write.edits = [
+            {"op": "set", "path": _format_path((name,)), "value": self.value[name]} if name in self.value
+            else {"op": "remove", "path": _format_path((name,))}
+            for name in self.names]
+        return write
+
+
+def _as_field_edits(writes: Sequence[Mapping[str, JSON]]) -> list[Mapping[str, JSON]] | None:
+    """Returns None if no write has a shorter form."""
+    if not any(isinstance(write, _ObjectWrite) for write in writes):
+        return None
+    return [
+        {"state_key": write["state_key"], "edits": write.edits} if isinstance(write, _ObjectWrite) else write
+        for write in writes]
+
+
+def _needs_whole_values(error: HubError) -> bool:
+    """Whether rejected edits must be sent again as whole values, so that the error is about the program's value."""
+    return error.code in _FORM_ERRORS and not error._may_have_applied
 
 
 # _sync/copy_lifecycle.py: Waits for the edits of a synchronized copy to reach its store and its hub.
@@ -14194,7 +14205,7 @@ def _updated_value(key: str, draft: JSON, returned: JSON) -> JSON:
         "return the new value, or use merge to write null")
 
 
-# _store_folders.py: Finds, inspects and removes the stores below a folder. Its functions block.
+# _copies/store_folders.py: Finds, inspects and removes the stores below a folder. Its functions block.
 
 # The most stores that the error for unsent edits names.
 _MAX_NAMED_STORES = 5
@@ -14446,7 +14457,7 @@ def _store_report(file: _StoreFile, refused: Iterable[RefusedEdit], error: Excep
     return StoreReport(file.folder, owner.get("key"), owner.get("kind"), outcome, refused_edits, error)
 
 
-# _call_log.py: Decides whether the calls of one run of a transaction allow its commit. It has no I/O.
+# _transactions/call_log.py: Decides whether the calls of one run of a transaction allow its commit. It has no I/O.
 
 # The most calls that may start after the function has returned. It ends a loop that the function has left behind.
 _MAX_LATE_CALLS = 10_000
@@ -14543,7 +14554,7 @@ def _unfinished_error(subject: str) -> RuntimeError:
         "task or thread that uses the transaction, and with AsyncHub await each call")
 
 
-# _mutable_drafts.py: The objects that `Transaction.edit` returns, and their place in a key's draft.
+# _transactions/mutable_drafts.py: The objects that `Transaction.edit` returns, and their place in a key's draft.
 
 class _MutableDraft:
     """An untyped draft is the dict or list itself. A typed one is an instance, whose changes `save` copies there.
@@ -14591,7 +14602,7 @@ def _containers_in(value: JSON) -> Iterator[JSON]:
             yield from _containers_in(child)
 
 
-# _key_draft.py: What one run of a transaction has read and changed in one key. It has no I/O.
+# _transactions/key_draft.py: What one run of a transaction has read and changed in one key. It has no I/O.
 
 @dataclass(eq=False)
 class _OpenedPart:
@@ -14891,7 +14902,7 @@ class _KeyDraft:
         _remove_child(_part_at(part.holder, route[:-1]), route[-1])
 
 
-# _transaction_state.py: Decides which reads of one run of a transaction fit together. It has no I/O.
+# _transactions/transaction_state.py: Decides which reads of one run of a transaction fit together. It has no I/O.
 
 # With at most this many checks for each part that it reads, a request sends them at once. More would cost the hub time
 # for every read of a large transaction, and fewer would cost a second request whenever a key has changed since the
@@ -15051,8 +15062,8 @@ def _path_field(path: _Path) -> dict[str, JSON]:
     return {"path": _format_path(path)} if path else {}
 
 
-# _examined_futures.py: Notices when a program asks a task or a future for its error, which leaves no trace in the
-# traceback.
+# _transactions/examined_futures.py: Notices when a program asks a task or a future for its error, which leaves no trace
+# in the traceback.
 
 def _on_examination(future: Any, notify: Callable[[FrameType], None]) -> None:
     """Passes the frame of each caller of `future.exception()` to `notify`, once the future is done."""
@@ -16050,7 +16061,8 @@ class State(StateReader, _DocumentWriter):
         return self._swarm._call("POST", "/rewind", body, key=_idempotency_key(id), has="changes")
 
 
-# _own_completions.py: Tells a worker that a handler completes its task itself, through any client in this process.
+# _workers/own_completions.py: Tells a worker that a handler completes its task itself, through any client in this
+# process.
 
 @dataclass(eq=False)
 class _OwnCompletion:
@@ -16081,7 +16093,8 @@ def _completing(tokens: Iterable[object]) -> Iterator[set[str]]:
             own.is_in_flight = False
 
 
-# _tracing.py: Carries a W3C trace context from a task's producer to its handler, if OpenTelemetry's API is installed.
+# _workers/tracing.py: Carries a W3C trace context from a task's producer to its handler, if OpenTelemetry's API is
+# installed.
 
 _MAX_TRACE_FIELD_BYTES = 512
 
@@ -16615,7 +16628,7 @@ class Work:
         return all(now < confirmed + self.lease.lease_ms / 1000 for now, confirmed in clocks)
 
 
-# _handler_exits.py: Decides whether a handler's `sys.exit` is the fault of its task or of the program.
+# _workers/handler_exits.py: Decides whether a handler's `sys.exit` is the fault of its task or of the program.
 
 # After this many tasks in a row have exited, the worker stops. A lower number lets a few adjacent bad tasks stop it. A
 # higher number calls a broken handler more often.

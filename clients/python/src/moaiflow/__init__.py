@@ -32,15 +32,13 @@ from ._async.state import AsyncState, AsyncStateReader
 from ._async.swarm import AsyncSwarm
 from ._async.transaction import AsyncTransaction
 from ._async.work import AsyncWork
-from ._changes import PendingChange, PreparedChange
-from ._collection_changes import CollectionChange
-from ._copy_changes import CopyChange
-from ._copy_status import CopyStatus, RefusedEdit, StoreReport, UnsentEdits
-from ._documents import DocumentWrite, Edit, Merged
-from ._drafts import Draft
-from ._edit_outcomes import EditOutcome
-from ._encoding import ballot
-from ._errors import (
+from ._copies.collection_changes import CollectionChange
+from ._copies.copy_changes import CopyChange
+from ._copies.copy_status import CopyStatus, RefusedEdit, StoreReport, UnsentEdits
+from ._copies.drafts import Draft
+from ._copies.edit_outcomes import EditOutcome
+from ._core.encoding import ballot
+from ._core.errors import (
     EditRejected,
     HubError,
     InvalidDocument,
@@ -56,11 +54,13 @@ from ._errors import (
     Unreachable,
     WaitEnded,
 )
-from ._merge_rules import MergeRule
-from ._models import JSON as JSON
-from ._models import Answer, Batch, Change, Lease, Reading, Written
-from ._policies import PolicyReport, policy_for
-from ._release import __version__ as __version__
+from ._core.models import JSON as JSON
+from ._core.models import Answer, Batch, Change, Lease, Reading, Written
+from ._core.release import __version__ as __version__
+from ._core.versions import Discarded, Resolution, StateVersion
+from ._documents.changes import PendingChange, PreparedChange
+from ._documents.writes import DocumentWrite, Edit, Merged
+from ._pickled_names import _forward_moved_modules
 from ._sync.copies import SynchronizedCopy
 from ._sync.hub import Hub
 from ._sync.live_collections import LiveCollection
@@ -70,7 +70,8 @@ from ._sync.state import State, StateReader
 from ._sync.swarm import Swarm
 from ._sync.transaction import Transaction
 from ._sync.work import Work
-from ._versions import Discarded, Resolution, StateVersion
+from ._typed.merge_rules import MergeRule
+from ._typed.policies import PolicyReport, policy_for
 
 __all__ = [
     "Answer", "AsyncHub", "AsyncLiveCollection", "AsyncMember", "AsyncMemory", "AsyncMemoryReader", "AsyncState",
@@ -91,3 +92,5 @@ for _class in (
     TaskExpired, TaskFailure, TaskNotCompleted, Unreachable, UnsentEdits, WaitEnded, Written,
 ):
     _class.__module__ = __name__
+
+_forward_moved_modules(__name__)

@@ -28,10 +28,10 @@ except ImportError as error:
     raise ImportError(
         f"moaiflow.claude needs the Claude Agent SDK ({error}); run: pip install 'moaiflow[claude]'") from error
 
-from ._blobs import MAX_VALUE_BYTES, Blob, StorageError
-from ._records import Database, epoch_seconds, segment
-from ._steps import Runner, Steps
-from ._transactions import Content, Record, Transaction, View
+from ._records.blobs import MAX_VALUE_BYTES, Blob, StorageError
+from ._records.record_changes import Content, Record, Transaction, View
+from ._records.records import Database, epoch_seconds, segment
+from ._records.steps import Runner, Steps
 
 if TYPE_CHECKING:
     from claude_agent_sdk import (

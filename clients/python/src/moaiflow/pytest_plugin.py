@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from . import AsyncHub, AsyncSwarm, Hub, Swarm
-from ._folder import _OPEN_TIMEOUT, _find_binary
+from ._http.folder import _OPEN_TIMEOUT, _find_binary
 
 # Runs a command until its input has a line or ends. So the hub exits even if pytest is killed.
 _SUPERVISOR = '"$@" & exec >&-; read -r line; kill -KILL $!; wait'

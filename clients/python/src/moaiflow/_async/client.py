@@ -9,17 +9,17 @@ import time
 from collections.abc import AsyncGenerator
 from typing import TYPE_CHECKING, Any
 
-from .._consistency import _Consistency
-from .._encoding import _encode_json, _query_string
-from .._endpoint import _PROBE_TIMEOUT, _default_endpoints, _Endpoint, _parse_endpoints
-from .._errors import HubError, WaitEnded
-from .._folder import _FolderHub
-from .._models import JSON, _ConsistencyLevel
-from .._release import _IDENTITY_HEADERS
-from .._responses import _Head, _Response
-from .._retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
-from .._token_source import _TokenSource
-from .._waits import _LongPoll, _Waits
+from .._core.encoding import _encode_json, _query_string
+from .._core.errors import HubError, WaitEnded
+from .._core.models import JSON, _ConsistencyLevel
+from .._core.release import _IDENTITY_HEADERS
+from .._http.consistency import _Consistency
+from .._http.endpoint import _PROBE_TIMEOUT, _default_endpoints, _Endpoint, _parse_endpoints
+from .._http.folder import _FolderHub
+from .._http.responses import _Head, _Response
+from .._http.retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
+from .._http.token_source import _TokenSource
+from .._http.waits import _LongPoll, _Waits
 from .concurrency import _AsyncRuntime, _AsyncTokenFunction
 from .credentials import _credential_from
 

@@ -10,12 +10,12 @@ import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from typing import Any, TypeVar
 
-from .._errors import WaitEnded, _log
-from .._lease_keeper import _LeaseKeeper
-from .._threaded_handler import _ThreadedHandler
-from .._undelivered import _Undelivered
-from .._waits import _EXIT_TIMEOUT, _Waits
-from .._watchdog import _Watchdog
+from .._core.errors import WaitEnded, _log
+from .._http.undelivered import _Undelivered
+from .._http.waits import _EXIT_TIMEOUT, _Waits
+from .._workers.lease_keeper import _LeaseKeeper
+from .._workers.threaded_handler import _ThreadedHandler
+from .._workers.watchdog import _Watchdog
 from .transport import _AsyncTransport
 
 _T = TypeVar("_T")

@@ -13,19 +13,19 @@ import threading
 import time
 from collections.abc import Awaitable, Callable
 
-from .._copy_requests import _CopyRequest
-from .._copy_roster import _CopyRoster
-from .._copy_state import _MustReconnect
-from .._encoding import _query_string, _quote
-from .._endpoint import _PROBE_TIMEOUT, _Endpoint
-from .._errors import HubError, Unreachable, WaitEnded, _is_transient, _log
-from .._live_copy import _LiveCopy
-from .._live_view import _AnyView
-from .._models import JSON
-from .._older_hubs import _needing_collections, _needing_copies
-from .._responses import _EventParser
-from .._retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
-from .._waits import _Waits
+from .._copies.copy_requests import _CopyRequest
+from .._copies.copy_roster import _CopyRoster
+from .._copies.copy_state import _MustReconnect
+from .._copies.live_copy import _LiveCopy
+from .._copies.live_view import _AnyView
+from .._core.encoding import _query_string, _quote
+from .._core.errors import HubError, Unreachable, WaitEnded, _is_transient, _log
+from .._core.models import JSON
+from .._http.endpoint import _PROBE_TIMEOUT, _Endpoint
+from .._http.older_hubs import _needing_collections, _needing_copies
+from .._http.responses import _EventParser
+from .._http.retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
+from .._http.waits import _Waits
 from .concurrency import _AsyncInbox
 from .streams import _AsyncBodyReader, _AsyncStreamingClient
 

@@ -8,9 +8,9 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from .._errors import HubError, StoreError, Unreachable, _is_transient
-from .._store_file import _StoreFile
-from .._waits import _EXIT_TIMEOUT
+from .._copies.store_file import _StoreFile
+from .._core.errors import HubError, StoreError, Unreachable, _is_transient
+from .._http.waits import _EXIT_TIMEOUT
 from .copy_callbacks import _AsyncDispatcher
 from .copy_link import _AsyncCopyLink
 from .streams import _AsyncStreamingClient

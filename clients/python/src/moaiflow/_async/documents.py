@@ -9,14 +9,14 @@ from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from copy import deepcopy
 from typing import TYPE_CHECKING
 
-from .._documents import DocumentWrite, Merged, _Base, _DocumentType, _SameChange, _Side
-from .._encoding import _encode_json, _idempotency_key, _quote, _without_none
-from .._errors import HubError, MergeConflict
-from .._models import _OMITTED, JSON
-from .._numeric_strings import _AutomaticOption
-from .._older_hubs import _needing_documents, _needing_followers
-from .._retry import _conflict_pauses
-from .._typed_writes import _SENT_VALUES, _TypedWrite
+from .._core.encoding import _encode_json, _idempotency_key, _quote, _without_none
+from .._core.errors import HubError, MergeConflict
+from .._core.models import _OMITTED, JSON
+from .._core.numeric_strings import _AutomaticOption
+from .._documents.writes import DocumentWrite, Merged, _Base, _DocumentType, _SameChange, _Side
+from .._http.older_hubs import _needing_documents, _needing_followers
+from .._http.retry import _conflict_pauses
+from .._typed.typed_writes import _SENT_VALUES, _TypedWrite
 from ..types import BatchOutcome, KeptWrite, Write
 from .client import _PAGE_SIZE
 from .concurrency import _AsyncExecutor

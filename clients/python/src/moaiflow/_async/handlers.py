@@ -10,16 +10,16 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from .._changes import _is_transaction_function
-from .._encoding import _encode_json
-from .._errors import HubError, Unreachable, _log
-from .._handler_exits import _HandlerExit
-from .._models import JSON, Lease
-from .._scopes import _Scope
-from .._signals import _is_interrupt
-from .._task_retries import _check_duration
-from .._tracing import _consumer_span
-from .._waits import _EXIT_TIMEOUT
+from .._core.encoding import _encode_json
+from .._core.errors import HubError, Unreachable, _log
+from .._core.models import JSON, Lease
+from .._core.signals import _is_interrupt
+from .._documents.changes import _is_transaction_function
+from .._http.waits import _EXIT_TIMEOUT
+from .._workers.handler_exits import _HandlerExit
+from .._workers.scopes import _Scope
+from .._workers.task_retries import _check_duration
+from .._workers.tracing import _consumer_span
 from .concurrency import _AsyncExecutor
 
 if TYPE_CHECKING:

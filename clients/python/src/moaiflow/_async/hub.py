@@ -8,17 +8,17 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import IO, overload
 
-from .._documents import _SameChange, _Side, _unless_omitted
-from .._encoding import _idempotency_key, _query_flag, _quote, _without_none
-from .._errors import HubError, Unreachable
-from .._folder import _FolderHub
-from .._merge_rules import _Format
-from .._models import _OMITTED, JSON
-from .._older_hubs import _for_older_hub, _needing_documents
-from .._retry import _AttemptFailed
-from .._stored_values import _stored_write
-from .._token_source import _TokenSource
-from .._versions import Resolution, StateVersion, _version_fields
+from .._core.encoding import _idempotency_key, _query_flag, _quote, _without_none
+from .._core.errors import HubError, Unreachable
+from .._core.models import _OMITTED, JSON
+from .._core.versions import Resolution, StateVersion, _version_fields
+from .._documents.writes import _SameChange, _Side, _unless_omitted
+from .._http.folder import _FolderHub
+from .._http.older_hubs import _for_older_hub, _needing_documents
+from .._http.retry import _AttemptFailed
+from .._http.token_source import _TokenSource
+from .._typed.merge_rules import _Format
+from .._typed.stored_values import _stored_write
 from ..types import (
     CreatedToken,
     MergeOutcome,

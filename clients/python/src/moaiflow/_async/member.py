@@ -8,8 +8,8 @@ import os
 from collections.abc import AsyncIterator, Callable
 from typing import TYPE_CHECKING
 
-from .._models import JSON, Lease
-from .._task_retries import _TaskRetries
+from .._core.models import JSON, Lease
+from .._workers.task_retries import _TaskRetries
 from ..types import Task
 from .locks import _AsyncLocks
 from .mail import _AsyncMail

@@ -6,10 +6,10 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Awaitable, Callable
 
-from .._encoding import _idempotency_key, _quote, _timestamp, _without_none
-from .._errors import HubError, Unreachable, _log
-from .._models import JSON, Answer
-from .._stored_values import _stored_value
+from .._core.encoding import _idempotency_key, _quote, _timestamp, _without_none
+from .._core.errors import HubError, Unreachable, _log
+from .._core.models import JSON, Answer
+from .._typed.stored_values import _stored_value
 from .agent import _AsyncAgent
 from .concurrency import _AsyncExecutor
 

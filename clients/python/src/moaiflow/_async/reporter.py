@@ -11,10 +11,10 @@ from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from .._encoding import _encode_json, _idempotency_key
-from .._errors import HubError, NotTheHub, Unreachable, _is_transient, _log
-from .._models import JSON, Lease, _clocks
-from .._task_retries import _failure_fields, _TaskRetries
+from .._core.encoding import _encode_json, _idempotency_key
+from .._core.errors import HubError, NotTheHub, Unreachable, _is_transient, _log
+from .._core.models import JSON, Lease, _clocks
+from .._workers.task_retries import _failure_fields, _TaskRetries
 from ..types import TaskOutcome
 from .concurrency import _AsyncExecutor
 

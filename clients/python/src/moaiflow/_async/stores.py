@@ -8,14 +8,14 @@ import os
 from collections.abc import Iterable
 from typing import Literal
 
-from .._collection_store import _CollectionFile
-from .._copy_status import RefusedEdit, StoreReport
-from .._errors import EditRejected, HubError, StoreError, Unreachable, _is_transient
-from .._frozen import _ABSENT
-from .._live_copy import _LiveCopy
-from .._models import JSON
-from .._store_file import _store_folder, _StoreFile
-from .._store_folders import _check_stores, _inspect_store, _remove_stores, _StoreScope
+from .._copies.collection_store import _CollectionFile
+from .._copies.copy_status import RefusedEdit, StoreReport
+from .._copies.live_copy import _LiveCopy
+from .._copies.store_file import _store_folder, _StoreFile
+from .._copies.store_folders import _check_stores, _inspect_store, _remove_stores, _StoreScope
+from .._core.errors import EditRejected, HubError, StoreError, Unreachable, _is_transient
+from .._core.frozen import _ABSENT
+from .._core.models import JSON
 from .copy_lifecycle import _AsyncCopyLifecycle
 from .copy_registry import _AsyncCopyRegistry, _close_copies
 from .streams import _AsyncStreamingClient

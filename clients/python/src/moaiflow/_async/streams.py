@@ -12,12 +12,12 @@ import time
 from collections.abc import AsyncGenerator
 from typing import IO, TYPE_CHECKING, Any
 
-from .._encoding import _query_string
-from .._errors import HubError, _is_transient, _log
-from .._models import _Event
-from .._responses import _EventParser
-from .._retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
-from .._waits import _Waits
+from .._core.encoding import _query_string
+from .._core.errors import HubError, _is_transient, _log
+from .._core.models import _Event
+from .._http.responses import _EventParser
+from .._http.retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
+from .._http.waits import _Waits
 from .client import _PAGE_SIZE, _AsyncClient
 
 if TYPE_CHECKING:

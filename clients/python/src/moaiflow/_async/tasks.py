@@ -10,15 +10,15 @@ from collections.abc import AsyncGenerator, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._changes import _Check, _is_transaction_function, _TransactionChange
-from .._encoding import _idempotency_key, _task_path, _timestamp, _with_timestamps, _without_none
-from .._errors import LeaseLost
-from .._models import JSON, Lease, _clocks, _TaskRef
-from .._older_hubs import _needing_documents, _needing_transactions
-from .._own_completions import _completing
-from .._tracing import _trace_fields
-from .._typed_writes import _SENT_VALUES
-from .._waits import _LongPoll, _Waits
+from .._core.encoding import _idempotency_key, _task_path, _timestamp, _with_timestamps, _without_none
+from .._core.errors import LeaseLost
+from .._core.models import JSON, Lease, _clocks, _TaskRef
+from .._documents.changes import _Check, _is_transaction_function, _TransactionChange
+from .._http.older_hubs import _needing_documents, _needing_transactions
+from .._http.waits import _LongPoll, _Waits
+from .._typed.typed_writes import _SENT_VALUES
+from .._workers.own_completions import _completing
+from .._workers.tracing import _trace_fields
 from ..types import (
     Completion,
     CompletionOutcome,

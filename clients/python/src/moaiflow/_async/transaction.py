@@ -9,23 +9,23 @@ import weakref
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
 
-from .._bounds import _Amount, _Bounds, _plain_amount
-from .._call_log import _CallKind, _RunPhase, _unfinished_error
-from .._changes import _Approvable, _TransactionChange
-from .._draft_edits import _plain_copy
-from .._drafts import _Value
-from .._encoding import _quote
-from .._errors import HubError
-from .._frozen import _ABSENT
-from .._key_draft import _Addition, _KeyDraft
-from .._model_edits import _initial_document
-from .._model_types import _ModelClass, _ModelType
-from .._models import _OMITTED, JSON
-from .._older_hubs import _needing_transactions
-from .._paths import _parse_path, _Path
-from .._retry import _conflict_pauses
-from .._transaction_state import _ReadRequest, _TransactionState
-from .._unknown_fields import _has_model, _keep_unknown_fields
+from .._copies.drafts import _Value
+from .._copies.model_edits import _initial_document
+from .._core.encoding import _quote
+from .._core.errors import HubError
+from .._core.frozen import _ABSENT
+from .._core.models import _OMITTED, JSON
+from .._diffs.paths import _parse_path, _Path
+from .._documents.bounds import _Amount, _Bounds, _plain_amount
+from .._documents.changes import _Approvable, _TransactionChange
+from .._documents.draft_edits import _plain_copy
+from .._http.older_hubs import _needing_transactions
+from .._http.retry import _conflict_pauses
+from .._transactions.call_log import _CallKind, _RunPhase, _unfinished_error
+from .._transactions.key_draft import _Addition, _KeyDraft
+from .._transactions.transaction_state import _ReadRequest, _TransactionState
+from .._typed.model_types import _ModelClass, _ModelType
+from .._typed.unknown_fields import _has_model, _keep_unknown_fields
 from ..types import Write
 from .concurrency import _AsyncExecutor
 from .transaction_calls import _AsyncCalls

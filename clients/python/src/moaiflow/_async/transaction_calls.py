@@ -11,8 +11,8 @@ from collections.abc import Callable, Coroutine
 from types import FrameType, FunctionType, MethodType
 from typing import Any, TypeVar, cast
 
-from .._call_log import _CallKind, _CallLog, _RunPhase, _TransactionCall
-from .._examined_futures import _module_of, _on_examination
+from .._transactions.call_log import _CallKind, _CallLog, _RunPhase, _TransactionCall
+from .._transactions.examined_futures import _module_of, _on_examination
 
 _Method = TypeVar("_Method", bound=Callable[..., Any])
 _BoundCall = Callable[[], Coroutine[Any, Any, Any]]

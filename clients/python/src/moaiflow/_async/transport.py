@@ -10,12 +10,12 @@ import socket
 import weakref
 from collections.abc import AsyncGenerator
 
-from .._connection_pool import _Connection, _Pool
-from .._endpoint import _PROBE_AFTER, _Endpoint
-from .._http_messages import _encode_request, _ResponseParser
-from .._responses import _Head
-from .._retry import _AttemptFailed
-from .._waits import _EXIT_TIMEOUT, _Waits
+from .._http.connection_pool import _Connection, _Pool
+from .._http.endpoint import _PROBE_AFTER, _Endpoint
+from .._http.http_messages import _encode_request, _ResponseParser
+from .._http.responses import _Head
+from .._http.retry import _AttemptFailed
+from .._http.waits import _EXIT_TIMEOUT, _Waits
 
 # The transport that last received a stale response in this task, and the response's age.
 _staleness: contextvars.ContextVar[tuple[weakref.ref[_AsyncTransport], float] | None] = contextvars.ContextVar(

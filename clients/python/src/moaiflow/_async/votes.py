@@ -7,10 +7,10 @@ import base64
 from collections.abc import Callable
 from typing import Literal
 
-from .._changes import _Approvable, _log_warning_of
-from .._encoding import _quote, _without_none, ballot
-from .._models import JSON, _TaskRef
-from .._older_hubs import _needing_transactions
+from .._core.encoding import _quote, _without_none, ballot
+from .._core.models import JSON, _TaskRef
+from .._documents.changes import _Approvable, _log_warning_of
+from .._http.older_hubs import _needing_transactions
 from ..types import Proposal, ProposalSubject, Strategy, Tally, Vote
 from .agent import _AsyncAgent
 

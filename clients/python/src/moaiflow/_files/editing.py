@@ -8,7 +8,7 @@ from typing import Literal
 
 from moaiflow import DocumentWrite, Edit, MergeConflict
 
-from .._steps import Steps
+from .._records.steps import Steps
 from . import storage
 from .contents import Content, File, check_storable, encode
 from .errors import FileError, IsFolder, conflict_error

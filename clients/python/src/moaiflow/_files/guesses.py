@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from .._errors import _log
+from .._core.errors import _log
 from ..types import CombinedChange
 from .errors import quoted
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterator
 
-from .. import _steps
-from .._cache import Cache
-from .._steps import Entry, Steps
+from .._core.cache import Cache
+from .._records import steps as _steps
+from .._records.steps import Entry, Steps
 from . import parts
 from .contents import Content, as_bytes, decode
 from .paths import Root

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from .. import _blobs, _steps
-from .._blobs import Write
-from .._steps import Entry, Steps
+from .._records import blobs as _blobs
+from .._records import steps as _steps
+from .._records.blobs import Write
+from .._records.steps import Entry, Steps
 from . import parts, storage
 from .contents import Content, File
 from .errors import FileError, InvalidPath, NotFound

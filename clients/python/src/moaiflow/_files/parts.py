@@ -9,8 +9,8 @@ from __future__ import annotations
 import secrets
 from typing import Any
 
-from .. import _steps
-from .._steps import Steps
+from .._records import steps as _steps
+from .._records.steps import Steps
 from .contents import Content, Part, as_bytes, decode
 from .paths import Root
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from .._blobs import MAX_KEY_BYTES
+from .._records.blobs import MAX_KEY_BYTES
 from .errors import InvalidPath
 
 # The hub rejects control characters in keys, and UTF-8 cannot encode a surrogate.

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, replace
 
-from .._cache import Cache
+from .._core.cache import Cache
 from .contents import Content
 from .seen import Seen
 

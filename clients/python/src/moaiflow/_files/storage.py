@@ -10,9 +10,10 @@ from typing import TypeVar
 
 from moaiflow import DocumentWrite, HubError, MergeConflict
 
-from .. import _blobs, _steps
-from .._blobs import Write
-from .._steps import Steps
+from .._records import blobs as _blobs
+from .._records import steps as _steps
+from .._records.blobs import Write
+from .._records.steps import Steps
 from . import parts
 from .contents import Content, File, decode, encode, stored_size
 from .errors import FileError, IsFolder, NotFound

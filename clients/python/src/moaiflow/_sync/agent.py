@@ -5,13 +5,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from .._encoding import _idempotency_key, _quote
-from .._errors import HubError, WaitEnded
-from .._models import JSON, _TaskRef
-from .._numeric_strings import _AutomaticOption
-from .._older_hubs import _for_older_hub
-from .._scopes import _Scope
-from .._waits import _EXIT_TIMEOUT, _Waits
+from .._core.encoding import _idempotency_key, _quote
+from .._core.errors import HubError, WaitEnded
+from .._core.models import JSON, _TaskRef
+from .._core.numeric_strings import _AutomaticOption
+from .._http.older_hubs import _for_older_hub
+from .._http.waits import _EXIT_TIMEOUT, _Waits
+from .._workers.scopes import _Scope
 
 if TYPE_CHECKING:
     from .swarm import Swarm

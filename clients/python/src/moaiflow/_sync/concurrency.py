@@ -15,10 +15,10 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
-from .._errors import _log
-from .._lease_keeper import _LeaseKeeper
-from .._undelivered import _Undelivered
-from .._waits import _EXIT_TIMEOUT, _Waits
+from .._core.errors import _log
+from .._workers.lease_keeper import _LeaseKeeper
+from .._http.undelivered import _Undelivered
+from .._http.waits import _EXIT_TIMEOUT, _Waits
 from .transport import _Transport
 
 _T = TypeVar("_T")

@@ -11,23 +11,23 @@ import time
 from collections.abc import Generator, Callable, Iterator
 from typing import TYPE_CHECKING, Generic, cast, get_args
 
-from .._callers import _Caller
-from .._copy_changes import CopyChange, _ChangeQueue
-from .._copy_status import RefusedEdit, UnsentEdits
-from .._drafts import Draft, _Sealer, _Value
-from .._edit_outcomes import EditOutcome
-from .._encoding import _encode_json
-from .._frozen import _READ_ONLY
-from .._live_copy import _LiveCopy
-from .._model_edits import _TypedDraft
-from .._model_types import _ModelClass, _ModelType
-from .._models import JSON
-from .._operations import _CopyKind
-from .._patches import _patched, _value_at
-from .._pending_edits import _OpenDraft, _PendingEdit
-from .._quantities import _QuantityChanges
-from .._store_records import _MAX_REFUSED_EDITS
-from .._text_steps import _text_step
+from .._copies.copy_changes import CopyChange, _ChangeQueue
+from .._copies.copy_status import RefusedEdit, UnsentEdits
+from .._copies.drafts import Draft, _Sealer, _Value
+from .._copies.edit_outcomes import EditOutcome
+from .._copies.live_copy import _LiveCopy
+from .._copies.model_edits import _TypedDraft
+from .._copies.operations import _CopyKind
+from .._copies.pending_edits import _OpenDraft, _PendingEdit
+from .._copies.store_records import _MAX_REFUSED_EDITS
+from .._core.callers import _Caller
+from .._core.encoding import _encode_json
+from .._core.frozen import _READ_ONLY
+from .._core.models import JSON
+from .._diffs.patches import _patched, _value_at
+from .._diffs.text_steps import _text_step
+from .._typed.model_types import _ModelClass, _ModelType
+from .._typed.quantities import _QuantityChanges
 from .copy_lifecycle import _CopyLifecycle
 from .streams import _StreamingClient
 

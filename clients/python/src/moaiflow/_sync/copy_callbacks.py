@@ -8,11 +8,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from .._collection_changes import _RowQueue
-from .._copy_changes import _ChangeQueue
-from .._copy_status import _StatusQueue
-from .._errors import WaitEnded, _log
-from .._live_view import _AnyView
+from .._copies.collection_changes import _RowQueue
+from .._copies.copy_changes import _ChangeQueue
+from .._copies.copy_status import _StatusQueue
+from .._copies.live_view import _AnyView
+from .._core.errors import WaitEnded, _log
 from .concurrency import _Inbox, _Runtime
 
 _ReaderQueue = _ChangeQueue | _RowQueue | _StatusQueue

@@ -7,14 +7,14 @@ import contextlib
 import os
 from collections.abc import Iterator
 
-from .._callers import _Caller
-from .._copy_store import _CopyStore
-from .._errors import EditRejected, StoreError, Unreachable, _log
-from .._live_copy import _LiveCopy
-from .._pending_edits import _PendingEdit
-from .._rejections import _Author
-from .._store_file import _StoreFile
-from .._store_records import _StoreRecorder
+from .._copies.copy_store import _CopyStore
+from .._copies.live_copy import _LiveCopy
+from .._copies.pending_edits import _PendingEdit
+from .._copies.rejections import _Author
+from .._copies.store_file import _StoreFile
+from .._copies.store_records import _StoreRecorder
+from .._core.callers import _Caller
+from .._core.errors import EditRejected, StoreError, Unreachable, _log
 from .streams import _StreamingClient
 from .view_lifecycle import _ViewLifecycle
 

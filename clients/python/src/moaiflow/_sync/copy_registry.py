@@ -9,9 +9,9 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from .._errors import HubError, StoreError, Unreachable, _is_transient
-from .._store_file import _StoreFile
-from .._waits import _EXIT_TIMEOUT
+from .._copies.store_file import _StoreFile
+from .._core.errors import HubError, StoreError, Unreachable, _is_transient
+from .._http.waits import _EXIT_TIMEOUT
 from .copy_callbacks import _Dispatcher
 from .copy_link import _CopyLink
 from .streams import _StreamingClient

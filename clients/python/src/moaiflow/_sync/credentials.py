@@ -6,9 +6,9 @@ from __future__ import annotations
 import contextlib
 import time
 
-from .._retry import _AttemptFailed
-from .._token_source import _Credential, _TokenSource, _TokenUnavailable
-from .._waits import _Waits
+from .._http.retry import _AttemptFailed
+from .._http.token_source import _Credential, _TokenSource, _TokenUnavailable
+from .._http.waits import _Waits
 from .concurrency import _Inbox, _Runtime
 
 

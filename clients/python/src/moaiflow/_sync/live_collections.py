@@ -8,14 +8,14 @@ import os
 from collections.abc import Generator, Callable, Collection, Mapping
 from typing import Generic, Literal
 
-from .._collection_changes import CollectionChange, _Row, _RowQueue
-from .._collection_store import _collection_owner, _CollectionFile, _CollectionRecorder
-from .._copy_store import _CopyStore
-from .._encoding import _encode_json, _without_none
-from .._errors import InvalidDocument
-from .._live_collection import _LiveCollection
-from .._model_types import _ModelClass, _ModelType
-from .._models import JSON
+from .._copies.collection_changes import CollectionChange, _Row, _RowQueue
+from .._copies.collection_store import _collection_owner, _CollectionFile, _CollectionRecorder
+from .._copies.copy_store import _CopyStore
+from .._copies.live_collection import _LiveCollection
+from .._core.encoding import _encode_json, _without_none
+from .._core.errors import InvalidDocument
+from .._core.models import JSON
+from .._typed.model_types import _ModelClass, _ModelType
 from .streams import _StreamingClient
 from .view_lifecycle import _ViewLifecycle
 

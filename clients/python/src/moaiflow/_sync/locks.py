@@ -10,12 +10,12 @@ import itertools
 import os
 from collections.abc import Iterator
 
-from .._encoding import _without_none
-from .._errors import HubError, Unreachable, _is_transient
-from .._models import JSON
-from .._retry import _cleanup_limits, _renewal_limits
-from .._scopes import _Scope, _ScopeCandidates
-from .._waits import _LongPoll, _Waits
+from .._core.encoding import _without_none
+from .._core.errors import HubError, Unreachable, _is_transient
+from .._core.models import JSON
+from .._http.retry import _cleanup_limits, _renewal_limits
+from .._http.waits import _LongPoll, _Waits
+from .._workers.scopes import _Scope, _ScopeCandidates
 from ..types import Reservation
 from .agent import _Agent
 

@@ -6,11 +6,11 @@ from __future__ import annotations
 
 from collections.abc import Generator, Mapping
 
-from .._changes import _Approvable, _log_warning_of
-from .._encoding import _quote, _without_none
-from .._models import JSON, _TaskRef
-from .._older_hubs import _needing_transactions
-from .._waits import _LongPoll, _Waits
+from .._core.encoding import _quote, _without_none
+from .._core.models import JSON, _TaskRef
+from .._documents.changes import _Approvable, _log_warning_of
+from .._http.older_hubs import _needing_transactions
+from .._http.waits import _LongPoll, _Waits
 from ..types import Message, Question
 from .agent import _Agent
 

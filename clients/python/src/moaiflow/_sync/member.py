@@ -9,8 +9,8 @@ import os
 from collections.abc import Iterator, Callable
 from typing import TYPE_CHECKING
 
-from .._models import JSON, Lease
-from .._task_retries import _TaskRetries
+from .._core.models import JSON, Lease
+from .._workers.task_retries import _TaskRetries
 from ..types import Task
 from .locks import _Locks
 from .mail import _Mail

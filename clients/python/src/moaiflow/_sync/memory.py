@@ -7,9 +7,9 @@ import builtins
 from collections.abc import Generator
 from typing import TYPE_CHECKING
 
-from .._encoding import _idempotency_key, _query_flag, _quote
-from .._errors import HubError
-from .._models import JSON
+from .._core.encoding import _idempotency_key, _query_flag, _quote
+from .._core.errors import HubError
+from .._core.models import JSON
 from ..types import NamespaceStatistics
 
 if TYPE_CHECKING:

@@ -7,10 +7,10 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Generator, Iterator
 
-from .._encoding import _idempotency_key, _without_none
-from .._errors import HubError, Unreachable, _log
-from .._models import JSON, _Event
-from .._retry import _renewal_limits
+from .._core.encoding import _idempotency_key, _without_none
+from .._core.errors import HubError, Unreachable, _log
+from .._core.models import JSON, _Event
+from .._http.retry import _renewal_limits
 from ..types import AgentStatus, CatchUp, Concerns, Notice
 from .agent import _Agent
 

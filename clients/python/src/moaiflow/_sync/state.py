@@ -9,21 +9,21 @@ import os
 from collections.abc import Generator, Callable, Collection, Sequence
 from typing import TYPE_CHECKING, Literal, cast, overload
 
-from .._changes import PreparedChange, _Check
-from .._copy_status import StoreReport
-from .._documents import Edit
-from .._drafts import _Sealer, _Value
-from .._encoding import _encode_json, _idempotency_key, _quote, _without_none
-from .._errors import HubError
-from .._field_writes import _as_field_edits, _needs_whole_values
-from .._frozen import _ABSENT
-from .._model_edits import _initial_document
-from .._model_types import _ModelClass
-from .._models import _OMITTED, JSON, Batch, Change, Reading, Written
-from .._older_hubs import _needing_copies, _needing_documents, _needing_transactions, _needing_undo
-from .._operations import _check_value_class, _CopyKind
-from .._stored_values import _stored_value
-from .._typed_writes import _SENT_VALUES
+from .._copies.copy_status import StoreReport
+from .._copies.drafts import _Sealer, _Value
+from .._copies.model_edits import _initial_document
+from .._copies.operations import _check_value_class, _CopyKind
+from .._core.encoding import _encode_json, _idempotency_key, _quote, _without_none
+from .._core.errors import HubError
+from .._core.frozen import _ABSENT
+from .._core.models import _OMITTED, JSON, Batch, Change, Reading, Written
+from .._documents.changes import PreparedChange, _Check
+from .._documents.writes import Edit
+from .._http.older_hubs import _needing_copies, _needing_documents, _needing_transactions, _needing_undo
+from .._transactions.field_writes import _as_field_edits, _needs_whole_values
+from .._typed.model_types import _ModelClass
+from .._typed.stored_values import _stored_value
+from .._typed.typed_writes import _SENT_VALUES
 from ..types import (
     BatchOutcome,
     CRDTType,

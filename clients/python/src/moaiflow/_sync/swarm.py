@@ -10,16 +10,16 @@ import os
 from collections.abc import Generator, Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, cast
 
-from .._changes import PendingChange, PreparedChange, _Approvable, _Check, _sendable_check
-from .._documents import _prepared_writes
-from .._encoding import _idempotency_key, _query_flag, _quote, _task_path, _timestamp, _without_none
-from .._errors import HubError, TaskExpired, TaskNotCompleted, _is_transient, _log
-from .._frozen import _ABSENT
-from .._models import JSON, _TaskRef
-from .._older_hubs import _for_older_hub, _needing_policy_route, _needing_transactions
-from .._policies import PolicyReport
-from .._stored_values import _PlainWrites
-from .._typed_writes import _TypedWrite
+from .._core.encoding import _idempotency_key, _query_flag, _quote, _task_path, _timestamp, _without_none
+from .._core.errors import HubError, TaskExpired, TaskNotCompleted, _is_transient, _log
+from .._core.frozen import _ABSENT
+from .._core.models import JSON, _TaskRef
+from .._documents.changes import PendingChange, PreparedChange, _Approvable, _Check, _sendable_check
+from .._documents.writes import _prepared_writes
+from .._http.older_hubs import _for_older_hub, _needing_policy_route, _needing_transactions
+from .._typed.policies import PolicyReport
+from .._typed.stored_values import _PlainWrites
+from .._typed.typed_writes import _TypedWrite
 from ..types import (
     AgentHistory,
     AgentStatus,

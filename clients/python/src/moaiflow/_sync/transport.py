@@ -9,13 +9,13 @@ import select
 import socket
 import threading
 
-from .._endpoint import _Endpoint, _is_idle_too_long
-from .._http_messages import _encode_request, _ResponseParser
-from .._models import _clocks
-from .._responses import _Head
-from .._retry import _AttemptFailed
-from .._socket_connection import _SocketConnection
-from .._waits import _EXIT_TIMEOUT, _Waits
+from .._http.endpoint import _Endpoint, _is_idle_too_long
+from .._http.http_messages import _encode_request, _ResponseParser
+from .._core.models import _clocks
+from .._http.responses import _Head
+from .._http.retry import _AttemptFailed
+from .._http.socket_connection import _SocketConnection
+from .._http.waits import _EXIT_TIMEOUT, _Waits
 
 
 class _Transport:

@@ -9,15 +9,15 @@ import time
 from collections.abc import Generator, Callable
 from typing import Any, Generic, TypeVar
 
-from .._collection_changes import _RowQueue
-from .._copy_changes import _ChangeQueue
-from .._copy_status import CopyStatus, _StatusQueue
-from .._copy_store import _CopyStore
-from .._endpoint import _PROBE_TIMEOUT
-from .._errors import EditRejected, Unreachable
-from .._live_view import _AnyView
-from .._models import JSON
-from .._waits import _EXIT_TIMEOUT, _Waits
+from .._copies.collection_changes import _RowQueue
+from .._copies.copy_changes import _ChangeQueue
+from .._copies.copy_status import CopyStatus, _StatusQueue
+from .._copies.copy_store import _CopyStore
+from .._copies.live_view import _AnyView
+from .._core.errors import EditRejected, Unreachable
+from .._core.models import JSON
+from .._http.endpoint import _PROBE_TIMEOUT
+from .._http.waits import _EXIT_TIMEOUT, _Waits
 from .concurrency import _Executor, _Inbox
 from .copy_callbacks import _ReaderQueue
 from .copy_registry import _CopyRegistry, _close_copies

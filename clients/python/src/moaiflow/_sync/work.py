@@ -9,12 +9,12 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from .._changes import _Check
-from .._errors import HubError, LeaseLost, Unreachable, _is_transient, _log
-from .._models import JSON, Lease, _clocks
-from .._own_completions import _OwnCompletion
-from .._retry import _cleanup_limits, _renewal_limits
-from .._task_retries import _failure_fields
+from .._core.errors import HubError, LeaseLost, Unreachable, _is_transient, _log
+from .._core.models import JSON, Lease, _clocks
+from .._documents.changes import _Check
+from .._http.retry import _cleanup_limits, _renewal_limits
+from .._workers.own_completions import _OwnCompletion
+from .._workers.task_retries import _failure_fields
 from ..types import NewMessage, TaskOutcome, Write
 from .concurrency import _Runtime
 from .transaction import _DEFAULT_ATTEMPTS

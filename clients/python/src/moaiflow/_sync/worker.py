@@ -14,16 +14,16 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
-from .._encoding import _idempotency_key
-from .._errors import HubError, Unreachable, WaitEnded, _is_transient, _log
-from .._handler_exits import _Exited, _HandlerExit, _HandlerExits
-from .._lease_keeper import _LeaseKeeper
-from .._models import JSON, Lease
-from .._own_completions import _OWN_COMPLETIONS
-from .._scopes import _Scope
-from .._signals import _on_stop_signal
-from .._task_retries import _TaskRetries
-from .._waits import _EXIT_TIMEOUT, _LongPoll, _Waits
+from .._core.encoding import _idempotency_key
+from .._core.errors import HubError, Unreachable, WaitEnded, _is_transient, _log
+from .._core.models import JSON, Lease
+from .._core.signals import _on_stop_signal
+from .._http.waits import _EXIT_TIMEOUT, _LongPoll, _Waits
+from .._workers.handler_exits import _Exited, _HandlerExit, _HandlerExits
+from .._workers.lease_keeper import _LeaseKeeper
+from .._workers.own_completions import _OWN_COMPLETIONS
+from .._workers.scopes import _Scope
+from .._workers.task_retries import _TaskRetries
 from .concurrency import _Executor, _WorkLoop
 from .handlers import _Handlers
 from .reporter import _MAX_BATCH_TASKS, _OUTAGE_DELAY, _Reporter, _RequestQueue, _BatchClaim

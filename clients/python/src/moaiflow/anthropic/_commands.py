@@ -13,7 +13,7 @@ from .._files.errors import FileError, IsFolder
 from .._files.line_endings import replacement_for, searched_text, with_line_endings_of
 from .._files.reader import Reader, Turn
 from .._files.tree import Tree
-from .._steps import Steps
+from .._records.steps import Steps
 from . import _views
 
 T = TypeVar("T")

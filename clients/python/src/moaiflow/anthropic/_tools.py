@@ -10,7 +10,7 @@ from moaiflow import Member
 
 from .._files.paths import Root
 from .._files.tree import DEFAULT_READ_BYTES, Tree
-from .._steps import Runner, Steps
+from .._records.steps import Runner, Steps
 from ._commands import MOUNT, Commands, with_tool_errors
 from ._turns import Turns
 

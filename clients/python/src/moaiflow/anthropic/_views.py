@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from .._files.tree import Tree
-from .._steps import Entry, Steps
+from .._records.steps import Entry, Steps
 
 _FOLDER_DEPTH = 2
 

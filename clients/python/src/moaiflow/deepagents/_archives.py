@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from .._errors import _log
+from .._core.errors import _log
 from .._files.errors import FileError
 
 # `CompositeBackend.artifacts_root` can put these folders below any other.

@@ -20,7 +20,7 @@ from deepagents.backends.protocol import (
 from .._files.editing import Editor
 from .._files.paths import Root
 from .._files.tree import DEFAULT_READ_BYTES, Tree
-from .._steps import Runner, Steps
+from .._records.steps import Runner, Steps
 from . import _operations, _searches
 from ._archives import is_archive
 from ._readers import Readers, is_write_file_call

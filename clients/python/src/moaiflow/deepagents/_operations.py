@@ -24,7 +24,7 @@ from .._files.editing import Editor
 from .._files.errors import FileError, InvalidPath, IsFolder, NotFound
 from .._files.line_endings import replacement_for, searched_text, with_line_endings_of
 from .._files.moving import Mover
-from .._steps import Steps
+from .._records.steps import Steps
 from ._archives import is_archive, is_tool_result, report_failure
 
 _CODES: dict[type[FileError], str] = {NotFound: FILE_NOT_FOUND, IsFolder: IS_DIRECTORY, InvalidPath: INVALID_PATH}

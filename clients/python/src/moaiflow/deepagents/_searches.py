@@ -7,11 +7,11 @@ from collections.abc import Callable
 from deepagents.backends.protocol import FileInfo, GlobResult, GrepMatch, GrepResult, LsResult
 from deepagents.backends.utils import InvalidGlobPatternError, compile_grep_include_glob
 
-from .. import _steps
 from .._files.contents import Content
 from .._files.errors import FileError
 from .._files.tree import Tree
-from .._steps import Entry, Steps
+from .._records import steps as _steps
+from .._records.steps import Entry, Steps
 
 
 def ls(tree: Tree, path: str) -> Steps[LsResult]:

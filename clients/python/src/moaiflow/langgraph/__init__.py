@@ -26,7 +26,7 @@ except ImportError as error:
     raise ImportError(
         f"moaiflow.langgraph needs LangGraph ({error}); run: pip install 'moaiflow[langgraph]'") from error
 
-from .._blobs import StorageError
+from .._records.blobs import StorageError
 from ._saver import SwarmSaver
 from ._store import SwarmStore
 

@@ -6,9 +6,9 @@ import bisect
 import dataclasses
 import json
 
-from .. import _steps
-from .._cache import ENTRY_BYTES, Cache
-from .._steps import PAGE_SIZE, Entry, Page, Steps
+from .._core.cache import ENTRY_BYTES, Cache
+from .._records import steps as _steps
+from .._records.steps import PAGE_SIZE, Entry, Page, Steps
 
 
 class Catalog:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from .. import _blobs, _deltas
-from .._blobs import ROOT, Blob, Delta, StorageError
-from .._cache import Cache
-from .._steps import Steps
-from .._transactions import Transaction, View
+from .._core.cache import Cache
+from .._records import blobs as _blobs
+from .._records import deltas as _deltas
+from .._records.blobs import ROOT, Blob, Delta, StorageError
+from .._records.record_changes import Transaction, View
+from .._records.steps import Steps
 
 # If another process has continued a thread, a cached value is usually within this many deltas.
 _RECENT_DELTAS = 32

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from .._records import segment
-from .._steps import Steps
-from .._transactions import View
+from .._records.record_changes import View
+from .._records.records import segment
+from .._records.steps import Steps
 from ._checkpoints import Checkpoints, find_checkpoint, pending_writes, prefetch, thread_scope
 
 if TYPE_CHECKING:

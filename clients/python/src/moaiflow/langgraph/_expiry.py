@@ -11,9 +11,10 @@ from collections.abc import Iterable
 
 from moaiflow import HubError
 
-from .. import _blobs, _steps
-from .._records import is_older
-from .._steps import Entry, Steps
+from .._records import blobs as _blobs
+from .._records import steps as _steps
+from .._records.records import is_older
+from .._records.steps import Entry, Steps
 from ._catalog import Catalog
 from ._items import StoredItem, parse_items
 

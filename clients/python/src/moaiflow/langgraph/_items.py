@@ -25,9 +25,9 @@ from typing import Any
 
 from langgraph.store.base import InvalidNamespaceError, SearchItem
 
-from .. import _blobs
-from .._blobs import MAX_KEY_BYTES, MAX_VALUE_BYTES, StorageError
-from .._steps import Entry
+from .._records import blobs as _blobs
+from .._records.blobs import MAX_KEY_BYTES, MAX_VALUE_BYTES, StorageError
+from .._records.steps import Entry
 
 _FORMAT = 2
 # The hub's limits for the nesting of a value and for its integers.

@@ -7,9 +7,9 @@ import functools
 import itertools
 from typing import TYPE_CHECKING, Any
 
-from .._records import segment
-from .._steps import Steps
-from .._transactions import View
+from .._records.record_changes import View
+from .._records.records import segment
+from .._records.steps import Steps
 from ._checkpoints import Checkpoints, checkpoint_id, prefetch, thread_scope
 
 if TYPE_CHECKING:

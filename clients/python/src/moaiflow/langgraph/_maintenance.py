@@ -8,10 +8,10 @@ import itertools
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from .._blobs import Blob, Conflict, identity
-from .._records import Database, Scope, is_older, segment
-from .._steps import Steps
-from .._transactions import Content, Transaction, View
+from .._records.blobs import Blob, Conflict, identity
+from .._records.record_changes import Content, Transaction, View
+from .._records.records import Database, Scope, is_older, segment
+from .._records.steps import Steps
 from ._chains import copy_chains
 from ._checkpoints import checkpoint_id, stored_values, thread_scope
 

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 from langgraph.store.base import GetOp, Item, ListNamespacesOp, SearchItem, SearchOp
 
-from .. import _steps
-from .._steps import PAGE_SIZE, Entry, Steps
+from .._records import steps as _steps
+from .._records.steps import PAGE_SIZE, Entry, Steps
 from ._catalog import Catalog
 from ._embeddings import similarity
 from ._expiry import Expiry

@@ -13,11 +13,11 @@ from langgraph.checkpoint.base import (
     CheckpointTuple,
 )
 
-from .._blobs import MAX_VALUE_BYTES
-from .._cache import DEFAULT_CACHE_BYTES
-from .._group_commit import GroupCommitter
-from .._records import Database
-from .._steps import Runner
+from .._core.cache import DEFAULT_CACHE_BYTES
+from .._records.blobs import MAX_VALUE_BYTES
+from .._records.group_commit import GroupCommitter
+from .._records.records import Database
+from .._records.steps import Runner
 from . import _maintenance
 from ._chains import Chains
 from ._channel_history import channel_history

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 from langgraph.store.base import BaseStore, GetOp, IndexConfig, ListNamespacesOp, Op, PutOp, Result, SearchOp, TTLConfig
 
-from .. import _blobs
-from .._cache import DEFAULT_CACHE_BYTES
-from .._steps import Runner, Steps
+from .._core.cache import DEFAULT_CACHE_BYTES
+from .._records import blobs as _blobs
+from .._records.steps import Runner, Steps
 from ._catalog import Catalog
 from ._embeddings import Embedder, Vectors, encode_vector
 from ._expiry import Expiry

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 
-from .._errors import _log
+from .._core.errors import _log
 
 
 class Sweeper:

@@ -1,0 +1,1 @@
+"""The state of synchronized copies and collections, and their stores. `_async` drives it."""

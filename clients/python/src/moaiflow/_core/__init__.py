@@ -1,0 +1,1 @@
+"""Values, errors and encodings that all other parts of the client use."""

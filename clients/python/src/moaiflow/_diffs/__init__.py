@@ -1,0 +1,1 @@
+"""Paths into JSON values, and the patches between two values or texts."""

@@ -1,0 +1,1 @@
+"""Builds the writes and edits of documents, and describes their results."""

@@ -1,0 +1,1 @@
+"""Connections, retries, tokens and the parsing of responses."""

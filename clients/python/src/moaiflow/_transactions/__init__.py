@@ -1,0 +1,1 @@
+"""What one run of a transaction has read, written and called."""

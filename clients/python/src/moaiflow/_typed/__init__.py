@@ -1,0 +1,1 @@
+"""Converts between JSON and pydantic models or dataclasses, and derives policies from them."""

@@ -1,0 +1,1 @@
+"""Runs task handlers, keeps their leases and tells their threads apart."""
