@@ -118,6 +118,10 @@ check: setup ## run all tests of an area, or one suite or part, such as T=runner
 	$(if $(UNKNOWN),$(error '$(UNKNOWN)' is not an area or a suite; 'make help' lists the areas))
 	@$(SHORTER_SEARCHES) $(if $(filter-out $(BINARY_AREAS),$(T)),,ONLY_BINARY=1) Tools/test $(CHECKED)
 
+.PHONY: swift-cpu-times
+swift-cpu-times: build test-tools ## run the Swift tests one at a time, and print the CPU time of each; needs Linux
+	@python3 -B Tools/suites/swift_cpu_times.py .build/debug/moai-flowPackageTests.xctest 2>.build/tests.log
+
 .PHONY: format
 format: ## format the Swift sources
 	swift format --in-place --parallel --recursive $(FORMATTED)
@@ -243,11 +247,12 @@ bench-documents: setup ## measure documents, or only PART=disk, scaling, old-bas
 	@Tools/build --configuration release --product moai-flow
 	PYTHONPATH=Tools/peers python3 -B Tools/bench/documents .build/release/moai-flow $(PART)
 
-.PHONY: bench-tenants
+.PHONY: test-memory
 test-memory: setup ## mix all kinds of requests with ten times more data than memory; choose with STORM="--seed 2"
 	@Tools/build --configuration release --product moai-flow
 	python3 -B Tests/Hub/memory_storm.py .build/release/moai-flow $(STORM)
 
+.PHONY: bench-tenants
 bench-tenants: setup ## measure a hub with 100,000 swarms; choose with ROWS="idle cluster" and SIZES="--swarms 5000"
 	@Tools/test-programs.sh
 	@Tools/build --configuration release --product moai-flow

@@ -54,6 +54,17 @@ def test_slow(row): pass
 @pytest.mark.parametrize("row", range(5))
 def test_slow_and_timed(row): pass
 """
+BUSY = """
+import subprocess, sys
+WORK = [sys.executable, "-uc", "import time\\nwhile time.process_time() < 0.3: pass\\nprint()\\ninput()"]
+children = []
+
+def test_ended_child(): subprocess.run(WORK, input=b"\\n")
+def test_running_child():
+    children.append(subprocess.Popen(WORK, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+    children[0].stdout.readline()
+def test_idle(): children[0].communicate(b"\\n")
+"""
 GIT = "git -c user.name=ann -c user.email=ann@example.com"
 REPOSITORY = "git init --quiet; printf '.build*\\n__pycache__\\n' >.gitignore"
 
@@ -86,6 +97,22 @@ def test_later_suites_run_after_a_failure(run):
     }
     assert "the cause" in result.stdout
     assert result.stdout.endswith("To rerun the failures:\n  make bad\n  make crashing\n")
+
+
+def test_each_stage_prints_its_result_before_the_next_one_starts(run):
+    lines = [line for line in run("Tools/test 'build good' bad").stdout.splitlines() if line.startswith("Stage")]
+    assert [line.partition(" after ")[0] for line in lines] == [
+        "Stage 1 of 2 runs build good", "Stage 1 of 2 passed", "Stage 2 of 2 runs bad", "Stage 2 of 2 FAILED"]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="CPU times are read from /proc")
+def test_the_cpu_time_of_a_test_includes_its_running_and_ended_children(run, tmp_path):
+    (tmp_path / "test_sample.py").write_text(BUSY)
+    assert run("Tools/test python").returncode == 0
+    rows = [line.split() for line in (tmp_path / ".build/test-results/cpu-times.txt").read_text().splitlines()]
+    seconds = {name.removeprefix("test_sample."): float(figure) for figure, name in rows}
+    assert min(seconds["test_ended_child"], seconds["test_running_child"]) > 0.25 > seconds["test_idle"]
+    assert rows[-1][1] == "test_sample.test_idle"
 
 
 def test_a_failed_build_leaves_no_stale_result(run):
@@ -153,7 +180,7 @@ def test_resuming_skips_only_suites_that_passed_with_the_same_sources(run, tmp_p
     def count(before=""):
         result = run(f"{before} Tools/test --resume build 'counted bad'")
         assert verdicts(result) == {"build": "passed", "counted": "passed", "bad": "FAILED", "total": "FAILED"}
-        assert "Running build" in result.stdout and re.search("Running.* bad", result.stdout)
+        assert "runs build" in result.stdout and re.search("runs.* bad", result.stdout)
         return len((tmp_path / ".build/count").read_text())
 
     assert [count(), count()] == [1, 2], "without git, the sources are unknown"
@@ -167,7 +194,7 @@ def test_resuming_skips_only_suites_that_passed_with_the_same_sources(run, tmp_p
 @pytest.mark.parametrize("suite", ["skipping", "editing"])
 def test_resuming_repeats_a_suite_that_skipped_a_test_or_whose_sources_changed(run, suite):
     assert run(f"{REPOSITORY}; : >source; Tools/test {suite}").returncode == 0
-    assert f"Running {suite}" in run(f": >source; Tools/test --resume {suite}").stdout
+    assert f"runs {suite}" in run(f": >source; Tools/test --resume {suite}").stdout
 
 
 def test_a_suite_that_hangs_is_stopped(run):

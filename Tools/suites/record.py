@@ -62,7 +62,7 @@ def record(folder: Path, minutes: float, command: list[str]) -> int:
         "fingerprint": sources if sources == fingerprint() else None,
     }
     (folder / STATUS).write_text(json.dumps(result))
-    print(f"{seconds:5.0f} s  {folder.name}" + (f" FAILED, see {folder / LOG}" if status else ""))
+    print(f"{seconds:5.0f} s  {folder.name}", f"FAILED, see {folder / LOG}" if status else "passed")
     if status:
         # The table has more of the log, but CI may stop the run before the table is printed.
         print(*(folder / LOG).read_text(errors="replace").splitlines()[-EARLY_LINES:], sep="\n")

@@ -2,6 +2,8 @@
 
 usage: report.py FOLDER SECONDS SUITE...
 
+It also writes the CPU time of each Python test to FOLDER/cpu-times.txt, with the costliest test first.
+
 Exits with 1 if a suite failed or did not run. With CI=true, a skip is a failure unless Tests/allowed-skips.txt has it.
 """
 
@@ -54,6 +56,11 @@ def skip_lines(suite: Suite) -> list[str]:
     return [f"{suite.name} ({count}): {reason}" for reason, count in counts.items()]
 
 
+def write_cpu_times(suites: list[Suite], file: Path) -> None:
+    tests = sorted(((seconds, name) for suite in suites for name, seconds in suite.test_seconds.items()), reverse=True)
+    file.write_text("".join(f"{seconds:7.2f}  {name}\n" for seconds, name in tests))
+
+
 def report(suites: list[Suite], seconds: float, is_ci: bool) -> Verdict:
     for suite in suites:
         if suite.verdict is Verdict.FAILED:
@@ -75,4 +82,5 @@ def report(suites: list[Suite], seconds: float, is_ci: bool) -> Verdict:
 
 if __name__ == "__main__":
     results = [read_suite(Path(sys.argv[1], name)) for name in sys.argv[3:]]
+    write_cpu_times(results, Path(sys.argv[1], "cpu-times.txt"))
     sys.exit(report(results, float(sys.argv[2]), os.environ.get("CI") == "true") is not Verdict.PASSED)

@@ -40,6 +40,8 @@ class Suite:
     # The command that reruns each failed test.
     failures: list[str] = dataclasses.field(default_factory=list)
     skips: list[Skip] = dataclasses.field(default_factory=list)
+    # The CPU seconds of each test that has recorded them.
+    test_seconds: dict[str, float] = dataclasses.field(default_factory=dict)
 
     @property
     def name(self) -> str:
@@ -77,11 +79,14 @@ def add_cases(file: Path, suite: Suite) -> None:
         return
     for case in cases:
         suite.tests += 1
+        name = f"{case.get('classname')}.{case.get('name')}"
+        if (seconds := case.find("properties/property[@name='cpu_seconds']")) is not None:
+            suite.test_seconds[name] = float(seconds.attrib["value"])
         if case.find("failure") is not None or case.find("error") is not None:
             suite.failures.append(rerun_command(case, file) or suite.command)
         for skip in case.iter("skipped"):
             reason = (skip.get("message") or skip.text or "no reason was given").removeprefix("SKIPPED: ")
-            suite.skips.append(Skip(f"{case.get('classname')}.{case.get('name')}", reason))
+            suite.skips.append(Skip(name, reason))
 
 
 def rerun_command(case: ElementTree.Element, file: Path) -> str | None:
