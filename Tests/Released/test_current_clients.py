@@ -28,11 +28,11 @@ PYTHON_PARTS = {
     "frameworks": ["Tests/Clients/test_langgraph.py", "Tests/Frameworks/test_*.py"],
     "guides": ["Tests/Docs/test_python_examples.py", "Tests/Docs/test_program_tutorial.py"],
 }
-# These files check the release's own packaging, generated files and protocol, or only repeat other files with another
-# client.
+# These files check the release's own layout, packaging, generated files and protocol, or only repeat other files with
+# another client.
 NOT_PROGRAMS = {
-    "test_copy_vectors.py", "test_package.py", "test_routes.py", "test_shared.py", "test_single_file.py",
-    "test_types.py",
+    "test_copy_vectors.py", "test_layers.py", "test_package.py", "test_routes.py", "test_shared.py",
+    "test_single_file.py", "test_types.py",
 }
 # The arguments after the hub's address. The tests of the frameworks run the other examples.
 EXAMPLE_ARGUMENTS = {"worker.py": ["bob", "2", "2"], "decide.py": []}

@@ -15,6 +15,7 @@ import threading
 import unittest
 
 import moaiflow
+import real_hub
 
 LOOP = asyncio.new_event_loop()
 
@@ -108,7 +109,7 @@ def cases(suite):
 def main(module: str, *excluded: str) -> None:
     LOOP.set_default_executor(concurrent.futures.ThreadPoolExecutor(64))
     threading.Thread(target=LOOP.run_forever, daemon=True).start()
-    moaiflow.Hub = sys.modules["real_hub"].Hub = BlockingHub
+    moaiflow.Hub = real_hub.Hub = BlockingHub
     wait = moaiflow.EditOutcome.wait
     moaiflow.EditOutcome.wait = lambda outcome, timeout=None: wait_for(wait(outcome, timeout))
     tests = list(cases(unittest.defaultTestLoader.loadTestsFromName(module)))

@@ -14,7 +14,7 @@ import test_handler_faults
 import test_task_retries
 import test_time_limit
 from moaiflow import AsyncHub, Lease
-from support import CLIENT, DEADLINE, AsyncHubTests, soon
+from support import DEADLINE, AsyncHubTests, soon
 
 
 class WithAsyncWorker:
@@ -97,7 +97,7 @@ asyncio.run(moaiflow.AsyncHub(sys.argv[1]).swarm().join("bob").work(handle, unti
 """
         await self.alice.add_plan([{"payload": "exit", "max_attempts": 1}, {"payload": "signal"}])
         command = [sys.executable, "-B", "-c", program, self.url]
-        done = await asyncio.to_thread(subprocess.run, command, cwd=CLIENT, capture_output=True, timeout=DEADLINE)
+        done = await asyncio.to_thread(subprocess.run, command, capture_output=True, timeout=DEADLINE)
         self.assertEqual(done.returncode, 7, done.stderr)
         self.assertEqual((await self.states())[1], ("ready", 0))
 

@@ -19,7 +19,7 @@ import uvloop
 from impostor import answer, impostor, in_turn
 from moaiflow import AsyncHub, HubError, Unreachable, WaitEnded
 from real_hub import RealHub
-from support import CLIENT, AsyncHubTests, soon, until
+from support import AsyncHubTests, soon, until
 
 STATUS = {"epoch": "0" * 16}
 
@@ -159,7 +159,7 @@ async def main():
 print([asyncio.run(main()) for _ in range(3)])
 """
         done = await asyncio.to_thread(
-            subprocess.run, [sys.executable, "-B", "-W", "error", "-c", program, self.url], cwd=CLIENT / "src",
+            subprocess.run, [sys.executable, "-B", "-W", "error", "-c", program, self.url],
             capture_output=True, text=True, timeout=120)
         self.assertEqual((done.stdout, done.stderr), ("[1, 2, 3]\n", ""))
 
