@@ -1,9 +1,12 @@
 """The environment of all Python tests."""
 
+import gc
 import os
 import shlex
 import sys
 from pathlib import Path
+
+import pytest
 
 # Without cached bytecode, each worker and each program that a test starts would compile the client again.
 sys.dont_write_bytecode = False
@@ -22,6 +25,17 @@ sys.path += map(str, ROOT.glob(".build-coding-agents/lib/python*/site-packages")
 
 # Variables that change what a test does, so that a rerun needs them too.
 SETTINGS = ("TEST_PYTHON", "RUNNER_TASKS", "RUNNER_KILLS", "RUNNER_SEED")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """Hides the imported modules and the collected tests from the garbage collector, which would keep scanning them."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 def pytest_itemcollected(item):
