@@ -209,10 +209,11 @@ let package = Package(
       name: "DocumentationTests",
       dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowClient", "MoaiFlowSQLite", "MoaiFlowTesting", .logging],
       swiftSettings: features),
+    .target(name: "CTestDefaults", path: "Tests/CTestDefaults"),
     // Fixtures for tests that launch `moai-flow`. It has no tests, and is a test target because it imports Testing.
     .testTarget(
       name: "ProcessTestSupport",
-      dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowSQLite", "MoaiFlowTesting", "moai-flow"],
+      dependencies: ["CTestDefaults", "MoaiCRDT", "MoaiFlow", "MoaiFlowSQLite", "MoaiFlowTesting", "moai-flow"],
       swiftSettings: features),
     .testTarget(
       name: "MoaiFlowHubTests",
