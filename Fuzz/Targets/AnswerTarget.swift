@@ -33,6 +33,7 @@ package enum AnswerTarget: FuzzTarget {
     ("mail", { try MessagePage(answer: $0).json }), ("proposal", { try ProposalStatus(answer: $0).json }),
     ("proposals", { try ProposalPage(answer: $0).json }), ("topology", { try TopologyPage(answer: $0).json }),
     ("status", { try SwarmStatus(answer: $0).json(settings: SwarmSettings()) }),
+    ("question", { try QuestionStatus.form.read($0).json }),
   ]
 
   package static func check(_ input: [UInt8]) throws(Finding) -> Bool {

@@ -45,5 +45,6 @@ package var fuzzTargets: [any FuzzTarget.Type] {
     MessageTarget.self, SetupTarget.self, ClusterTarget.self, HookTarget.self, PatternTarget.self,
     HTTPTarget.self, RunnerTarget.self, PlanTarget.self, DialogueTarget.self, SandboxTarget.self,
     MergeTarget.self, OutlineTarget.self, PatchTarget.self, CopyTarget.self, SchemaTarget.self, TokenTarget.self,
+    CollectionTarget.self,
   ]
 }

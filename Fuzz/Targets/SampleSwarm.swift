@@ -64,6 +64,7 @@ struct SampleSwarm {
     answers += [mail.json] + mail.messages.map(\.json)
     let proposals = try await swarm.proposals.list()
     answers += [proposals.json] + proposals.proposals.map(\.json)
+    answers += try await swarm.questions.list(open: false).questions.map(\.json)
     answers.append(try await swarm.topology.read(.init(.init(from: try AgentID("alice"), to: try AgentID("bob")))).json)
     for key in keys.keys.map(\.key.description) {
       if let reading = try await swarm.state.read(key) { answers.append(reading.json) }
@@ -127,6 +128,8 @@ struct SampleSwarm {
     try await fillVotes(swarm)
     try await fillDocuments(swarm)
     try await fillCopies(swarm)
+    try await fillTransactions(swarm)
+    try await fillApprovals(swarm)
   }
 
   /// Proposals of every kind, voted on, decided, and left to time.

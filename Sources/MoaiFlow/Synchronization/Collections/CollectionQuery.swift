@@ -97,7 +97,7 @@ package struct CollectionOpening: Sendable, Hashable {
   /// The position of the client's rows. Nil if it has none.
   let cursor: Cursor?
 
-  var wireFields: WireFields {
+  package var wireFields: WireFields {
     var fields = query.wireFields
     fields.add("copy_id", JSONForm.copyID.write(id))
     fields.add("cursor", cursor.map(JSONForm.cursor.write))
