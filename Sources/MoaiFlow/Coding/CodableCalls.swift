@@ -51,6 +51,31 @@ extension StateSynchronizer {
   }
 }
 
+extension StateTransaction {
+  /// Replaces a part with an `Encodable` value, or creates it.
+  @_disfavoredOverload
+  public nonisolated(nonsending) mutating func set(_ key: String, path: String = "", to value: some Encodable)
+    async throws(SwarmError)
+  {
+    try await set(key, path: path, to: StateValue(encoding: value))
+  }
+
+  /// Adds an `Encodable` item to a list, or a `String` to a text.
+  @_disfavoredOverload
+  public mutating func append(_ value: some Encodable, to key: String, path: String = "") throws(SwarmError) {
+    try append(StateValue(encoding: value), to: key, path: path)
+  }
+
+  /// Adds a number of any type, such as `Int` or `Decimal`, unless the result would be below `min` or above `max`.
+  @_disfavoredOverload
+  public mutating func increment(
+    _ key: String, path: String = "", by amount: some Numeric & Encodable, min: StateValue? = nil,
+    max: StateValue? = nil
+  ) throws(SwarmError) {
+    try increment(key, path: path, by: StateValue(encoding: amount), min: min, max: max)
+  }
+}
+
 extension SwarmCoordinator {
   /// Opens a session for an agent that offers `Encodable` values to the full syncs of their keys.
   @_disfavoredOverload
