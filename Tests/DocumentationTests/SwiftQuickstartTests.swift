@@ -96,6 +96,15 @@ import Testing
     }
     // example ends
     // example begins
+    let isBooked = try await alice.state.transact { tx in
+      guard try await tx.read("seats", path: "/12A") == nil else { return false }
+      try await tx.set("seats", path: "/12A", to: "alice")
+      try tx.append("12A", to: "tickets")
+      return true
+    }
+    print(isBooked)  // true
+    // example ends
+    // example begins
     let task = try await alice.tasks.add(payload: Message(id: "m2", text: "Looks good"))
     try await bob.tasks.work(on: Message.self, concurrency: 4, untilEmpty: true) { message, _ in
       message.text.count
