@@ -67,6 +67,8 @@ extension StateTransaction {
   }
 
   /// Adds a number of any type, such as `Int` or `Decimal`, unless the result would be below `min` or above `max`.
+  ///
+  /// A `Decimal` adds to a stored `Decimal`, which is a string in JSON.
   @_disfavoredOverload
   public mutating func increment(
     _ key: String, path: String = "", by amount: some Numeric & Encodable, min: StateValue? = nil,

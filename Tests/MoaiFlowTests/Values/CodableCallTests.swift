@@ -34,19 +34,19 @@ import Testing
 
   @Test func transactionsTakeOwnTypes() async throws {
     let (amount, price, line) = (2, Decimal(25) / 100, "sold")
-    try await ann.state.merge("shop", ["left": 3, "cash": 1, "log": ""], base: nil)
+    try await ann.state.merge("shop", ["left": 3, "cash": "1", "log": ""], base: nil)
     func sell() async throws {
       try await ann.state.transact { tx in
         try await tx.set("note", to: Note())
         try tx.append(Note(), to: "orders")
         try tx.append(line, to: "shop", path: "/log")
         try tx.increment("shop", path: "/left", by: -amount, min: 0)
-        try tx.increment("shop", path: "/cash", by: price)
+        try tx.increment("shop", path: "/cash", by: price, min: 0)
       }
     }
     try await sell()
     await #expect(throws: SwarmError.self) { try await sell() }
-    #expect(try await swarm.state.read("shop")?.value == ["left": 1, "cash": 1.25, "log": "sold"])
+    #expect(try await swarm.state.read("shop")?.value == ["left": 1, "cash": "1.25", "log": "sold"])
     #expect(try await swarm.state.read("note", as: Note.self) == Note())
     #expect(try await swarm.state.read("orders", as: [Note].self) == [Note()])
   }
