@@ -22,7 +22,7 @@ extension SampleSwarm {
     let agent = try AgentID("bob")
     try await swarm.run(.openCopies([opening], on: 1, by: agent, via: nil, isInProcess: false))
     let base = StateValue(try await swarm.status().cursor.description)
-    try await alice.edit("shop", [.set("/left", to: 9)])
+    try await alice.edit("shop", [.increment("/left", by: 6)])
     let insertion: StateValue = ["path": "/items", "index": 0, "old": [], "new": [["id": 1]]]
     let edits: StateValue = [
       ["n": 1, "patch": [["path": "/left", "old": 3, "new": 4], insertion]],
