@@ -61,17 +61,10 @@ package enum CheckpointTarget: FuzzTarget {
     writer.count(tables.count { $0 == 7 })
     writer.count(tables.count { $0 == 8 })
     writer.varint(0)
-    writer.count(tables.count { $0 == 9 })
-    writer.count(tables.count { $0 == 10 })
-    writer.count(tables.count { $0 == 11 })
-    writer.count(tables.count { $0 == 12 })
-    writer.count(tables.count { $0 == 14 })
-    if tables.contains(18) || tables.contains(19) {
-      // The four tables before the kept writes are counted only if they or a later table have records.
-      for _ in 0..<4 { writer.count(0) }
-      writer.count(tables.count { $0 == 18 })
-      if tables.contains(19) { writer.count(tables.count { $0 == 19 }) }
-    }
+    for table in [9, 10, 11, 12, 14, 15, 16, 17] as [UInt8] { writer.count(tables.count { $0 == table }) }
+    // The last task number.
+    writer.count(0)
+    for table in 18...22 as ClosedRange<UInt8> { writer.count(tables.count { $0 == table }) }
     return writer.bytes
   }
 

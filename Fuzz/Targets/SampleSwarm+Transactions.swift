@@ -35,7 +35,8 @@ extension SampleSwarm {
   /// Adds a task with a named question that applies a change, and a completion that asks another question.
   static func fillApprovals(_ swarm: Swarm) async throws {
     let alice = try await swarm.join(as: "alice")
-    let bob = try await swarm.join(as: "bob").questions
+    let kim = try await swarm.join(as: "kim")
+    try await kim.presence.register(.init(capabilities: ["person"]))
     let task = try await alice.tasks.add(TaskSpecification(payload: "refund", requiredCapabilities: ["café"]))
     guard let lease = try await alice.tasks.claim(capability: "café").first else {
       throw Finding("the sample's task cannot be claimed")
@@ -43,8 +44,8 @@ extension SampleSwarm {
     let payment = ["yes": try await alice.state.prepare { try $0.increment("shop", path: "/left", by: 1) }]
     var named = Question("Pay?", choices: ["yes", "no"])
     (named.task, named.name) = (task, "refund")
-    _ = try await bob.answer(try await alice.questions.ask(named, onAnswer: payment).id, "yes")
-    _ = try await bob.prune(endedBy: 1 << 50)
+    _ = try await kim.questions.answer(try await alice.questions.ask(named, onAnswer: payment).id, "yes")
+    _ = try await kim.questions.prune(endedBy: 1 << 50)
     try await alice.tasks.complete(lease.token) {
       try $0.ask(Question("Pay again?", choices: ["yes", "no"]), onAnswer: payment)
     }
