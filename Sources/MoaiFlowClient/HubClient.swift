@@ -130,7 +130,7 @@ public struct HubClient: Sendable {
 
   /// Deletes a swarm with all its history, and reports the stored tokens that name it.
   ///
-  /// - Parameter revokingTokens: whether to revoke those tokens. Otherwise they open a later swarm of the same name.
+  /// With `revokingTokens`, it also revokes those tokens. Otherwise they open a later swarm of the same name.
   @discardableResult
   public func deleteSwarm(_ name: SwarmName, revokingTokens: Bool) async throws(SwarmError) -> SwarmDeletion {
     let call = HubCall(

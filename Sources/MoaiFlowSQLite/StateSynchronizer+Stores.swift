@@ -58,8 +58,8 @@ extension StateSynchronizer {
   ///
   /// Refused edits go with their stores. Each store leaves its lock file, which has no data.
   ///
-  /// - Throws: ``MoaiFlow/SwarmError/unsentEdits(_:)`` if a store has unsent edits, unless you discard them, or
-  ///   ``MoaiFlow/SwarmError/engine(_:)`` if one is open elsewhere. Nothing is closed or deleted then.
+  /// - Throws: `SwarmError.unsentEdits` if a store has unsent edits, unless you discard them, or
+  ///   `SwarmError.engine` if one is open elsewhere. Nothing is closed or deleted then.
   public func clearStores(in folder: String, discardingUnsent: Bool = false) async throws(SwarmError) {
     let folders = SQLiteReplicaStore.folders(in: folder)
     let open = try await openStores(in: Set(folders))

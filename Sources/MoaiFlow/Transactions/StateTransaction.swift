@@ -131,7 +131,7 @@ public struct StateTransaction: ~Copyable, Sendable {
     try add(.increment(path, by: amount, min: min, max: max), to: key)
   }
 
-  /// Adds to a number, unless the result would be above `max`. See ``increment(_:path:by:min:max:)``.
+  /// Adds to a number, unless the result would be above `max`.
   public mutating func increment(_ key: String, path: String = "", by amount: StateValue = 1, max: StateValue)
     throws(SwarmError)
   {
