@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -18,6 +19,7 @@ bad: ; @echo the cause; false
 skipping: ; @echo 'SKIPPED: there is no browser'
 crashing: ; @echo '<testsuites>' >$(TEST_RESULTS)/cut.xml
 python: ; @Tools/pytest test_sample.py
+node: ; @node --test --import ./cpu-times.mjs sample.test.js
 counted: ; @echo >>.build/count
 editing: ; @echo >>source
 """
@@ -64,6 +66,17 @@ def test_running_child():
     children.append(subprocess.Popen(WORK, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
     children[0].stdout.readline()
 def test_idle(): children[0].communicate(b"\\n")
+"""
+BUSY_IN_NODE = """
+const {spawn, spawnSync} = require("node:child_process");
+const {once} = require("node:events");
+const {test} = require("node:test");
+const work = ["-e", "while (process.cpuUsage().user < 300_000); console.log(); process.stdin.resume()"];
+let child;
+
+test("ended", () => spawnSync(process.execPath, work));
+test("running", () => once((child = spawn(process.execPath, work)).stdout, "data"));
+test("idle", () => child.stdin.end());
 """
 GIT = "git -c user.name=ann -c user.email=ann@example.com"
 REPOSITORY = "git init --quiet; printf '.build*\\n__pycache__\\n' >.gitignore"
@@ -113,6 +126,19 @@ def test_the_cpu_time_of_a_test_includes_its_running_and_ended_children(run, tmp
     seconds = {name.removeprefix("test_sample."): float(figure) for figure, name in rows}
     assert min(seconds["test_ended_child"], seconds["test_running_child"]) > 0.25 > seconds["test_idle"]
     assert rows[-1][1] == "test_sample.test_idle"
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="CPU times are read from /proc")
+def test_the_cpu_time_of_a_typescript_test_includes_its_children(run, tmp_path):
+    node = subprocess.run([ROOT / "Tools/node.sh"], stdout=subprocess.PIPE, text=True, check=False)
+    if node.returncode:
+        pytest.skip("there is no Node 20")
+    shutil.copy(ROOT / "clients/typescript/test/support/cpu-times.js", tmp_path / "cpu-times.mjs")
+    (tmp_path / "sample.test.js").write_text(BUSY_IN_NODE)
+    assert run(f"PATH={shlex.quote(node.stdout.strip())}:$PATH Tools/test node").returncode == 0
+    rows = [line.split() for line in (tmp_path / ".build/test-results/cpu-times.txt").read_text().splitlines()]
+    seconds = {name: float(figure) for figure, _file, name in rows}
+    assert min(seconds["ended"], seconds["running"]) > 0.25 > seconds["idle"]
 
 
 def test_a_failed_build_leaves_no_stale_result(run):

@@ -2,7 +2,7 @@
 
 usage: report.py FOLDER SECONDS SUITE...
 
-It also writes the CPU time of each Python test to FOLDER/cpu-times.txt, with the costliest test first.
+It also writes the CPU time of each Python and TypeScript test to FOLDER/cpu-times.txt, with the costliest first.
 
 Exits with 1 if a suite failed or did not run. With CI=true, a skip is a failure unless Tests/allowed-skips.txt has it.
 """

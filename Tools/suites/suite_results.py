@@ -12,6 +12,8 @@ from xml.etree import ElementTree
 
 LOG = "log"
 STATUS = "status.json"
+# Node's JUnit XML has no properties, so the TypeScript tests record their CPU times here.
+CPU_TIMES = "cpu-times.jsonl"
 # How a script without JUnit XML reports a check that it could not make.
 SKIP_LINE = re.compile(r"^SKIPPED: (.*)$", re.MULTILINE)
 
@@ -64,6 +66,9 @@ def read_suite(folder: Path) -> Suite:
     suite.skips = [Skip(suite.name, reason) for reason in SKIP_LINE.findall(suite.log)]
     for file in sorted(folder.glob("*.xml")):
         add_cases(file, suite)
+    if (folder / CPU_TIMES).exists():
+        records = map(json.loads, (folder / CPU_TIMES).read_bytes().splitlines())
+        suite.test_seconds |= {record["name"]: record["seconds"] for record in records}
     if status["status"] != 0 and not suite.failures:
         suite.failures.append(suite.command)
     suite.verdict = Verdict.FAILED if suite.failures else Verdict.PASSED
