@@ -70,11 +70,11 @@ extension StateTransaction {
   ///
   /// A `Decimal` adds to a stored `Decimal`, which is a string in JSON.
   @_disfavoredOverload
-  public mutating func increment(
-    _ key: String, path: String = "", by amount: some Numeric & Encodable, min: StateValue? = nil,
-    max: StateValue? = nil
+  public mutating func increment<Number: Numeric & Encodable>(
+    _ key: String, path: String = "", by amount: Number = 1, min: Number? = nil, max: Number? = nil
   ) throws(SwarmError) {
-    try increment(key, path: path, by: StateValue(encoding: amount), min: min, max: max)
+    func encode(_ number: Number) throws(SwarmError) -> StateValue { try StateValue(encoding: number) }
+    try increment(key, path: path, by: encode(amount), min: min.map(encode), max: max.map(encode))
   }
 }
 

@@ -51,6 +51,22 @@ import Testing
     #expect(try await swarm.state.read("orders", as: [Note].self) == [Note()])
   }
 
+  @Test func boundsCanBeVariables() async throws {
+    let (reserve, capacity, price, limit) = (1, 2, Decimal(25) / 100, Decimal(13) / 10)
+    try await ann.state.merge("shop", ["left": 2, "seats": 1, "cash": "1"], base: nil)
+    let changes: [(inout StateTransaction) throws -> Void] = [
+      { try $0.increment("shop", path: "/left", by: -1, min: reserve) },
+      { try $0.increment("shop", path: "/seats", max: capacity) },
+      { try $0.increment("shop", path: "/cash", by: price, max: limit) },
+    ]
+    for change in changes {
+      try await ann.state.transact { try change(&$0) }
+      let error = await #expect(throws: SwarmError.self) { try await ann.state.transact { try change(&$0) } }
+      guard case .refused(.document(.outOfBounds)) = error else { throw try #require(error) }
+    }
+    #expect(try await swarm.state.read("shop")?.value == ["left": 1, "seats": 2, "cash": "1.25"])
+  }
+
   @Test func messagesProposalsAndHeldValuesTakeOwnTypes() async throws {
     let ben = try await swarm.join(as: "ben")
     try await ben.presence.register(capabilities: ["review"], interval: .seconds(90))
