@@ -51,6 +51,13 @@ import Testing
       _ = await coordinator.request(.data("done?", from: name), to: [name], timeout: .seconds(1))
     }
 
+    /// Ends a running sync's five seconds, once the coordinator has the answers of these agents.
+    func passDeadline(afterAnswersOf agents: [String]) async throws {
+      await clock.untilSleeping()
+      for agent in agents { try await settle(agent) }
+      clock.advance(by: .seconds(5))
+    }
+
     func base(_ revision: Revision) -> RevisionReference { .cursor(Cursor(epoch: swarm.epoch, revision: revision)) }
   }
 
@@ -138,8 +145,7 @@ import Testing
       }
     }()
     await never.untilHeld()
-    await room.clock.untilSleeping()
-    room.clock.advance(by: .seconds(5))
+    try await room.passDeadline(afterAnswersOf: ["here", "broken", "silent"])
     let report = try #require(try await result)
     #expect(report.asked == 4)
     #expect(report.quorum == 3)
@@ -224,8 +230,7 @@ import Testing
     try await room.register("late", SyncResponse(base: room.base(1), .operations([.add("late")])), after: gate)
     async let report = room.synchronize("s")
     await gate.untilHeld()
-    await room.clock.untilSleeping()
-    room.clock.advance(by: .seconds(5))
+    try await room.passDeadline(afterAnswersOf: ["a", "b"])
     #expect(try await report.missing == [try AgentID("late"): .deadline])
     #expect(try await room.swarm.value("s") == ["x"])
     gate.open()
