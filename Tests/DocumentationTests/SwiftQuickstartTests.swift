@@ -21,7 +21,7 @@ import Testing
     try mine.edit { $0.steps.insert("design", at: 0) }
     try theirs.edit { $0.steps.append("test") }
     for plan in [mine, theirs] { try plan.edit { $0.cost += 2 } }
-    try await swarm.state.synchronizeAll("plan")
+    try await swarm.state.synchronizeAll("plan")  // waits until both copies agree
     print(mine.value.steps, mine.value.cost)  // ["design", "build", "test"] 4
     try await swarm.close()
     // example ends
