@@ -32,16 +32,21 @@ struct DurabilityTests {
       let store = try await SQLiteStore(folder: folder)
       let journal = try await store.open(.default)
       let acknowledged = Acknowledged()
+      let (commits, committed) = AsyncStream.makeStream(of: Void.self)
       let images = try await withThrowingTaskGroup(of: Void.self) { group in
         for writer in UInt8(0)..<8 {
           group.addTask {
+            defer { committed.finish() }
             for number in UInt8(0)..<30 {
               let payload = [writer, number]
               let appended = try await journal.append([payload])
               acknowledged.entries.withLock { $0[appended.firstRevision] = payload }
+              committed.yield()
             }
           }
         }
+        // A lone append commits on its caller's thread, so the loop below could end before any writer has started.
+        for await _ in commits { break }
         var images: [(folder: String, acknowledged: [Revision: [UInt8]])] = []
         for number in 1...10 {
           let known = acknowledged.entries.withLock { $0 }
