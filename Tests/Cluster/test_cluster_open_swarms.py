@@ -69,6 +69,10 @@ def test_closing_a_small_swarm_rewrites_no_other_swarms_checkpoint(servers, hubs
         for number in range(10):
             client.create_swarm(f"large{number}")
             write(f"large{number}", os.urandom(150_000).hex())
+        # A closing swarm is not counted, but may still be writing its checkpoint. A read waits for that.
+        eventually(lambda: open_counts(hubs)[0] == 0)
+        for number in range(10):
+            client.swarm(f"large{number}").state.value("value")
         client.create_swarm("small")
         before = written_after_closing()
         for number in range(4):
