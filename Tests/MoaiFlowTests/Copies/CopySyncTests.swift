@@ -143,13 +143,37 @@ import Testing
     #expect(try await sync.value.missing.isEmpty)
   }
 
-  @Test("§5.9 a copy that closes during a sync is not missing")
-  func closing() async throws {
+  /// A copy with a store is only suspended when it closes.
+  private func close(_ copy: ScriptedCopy, isStored: Bool) async throws {
+    try await doc.swarm.run(
+      .closeCopies([copy.state.id], suspendingOn: isStored ? copy.stream : nil, by: copy.agent, via: nil))
+  }
+
+  @Test("§5.9 a copy that closes during the first round is not asked again", arguments: [false, true])
+  func closingInFirstRound(isStored: Bool) async throws {
     let sync = begin(needsAll: true)
     try await ann.confirm()
-    try await doc.swarm.run(.closeCopies([ben.state.id], by: ben.agent, via: nil))
-    try await ann.confirm()
+    try await close(ben, isStored: isStored)
+    let request = try #require(try await ann.receive(waits: true).first)
+    try #require(await doc.swarm.machine.copyRounds.waiting(in: request) == [ann.state.id])
+    try await doc.swarm.run(.confirmCopies([ann.state.id], on: ann.stream, for: request))
     #expect(try await sync.value.copies.map(\.id) == [ann.state.id])
+  }
+
+  @Test("§5.9 a copy that closes before it has the result is not listed", arguments: [false, true])
+  func closingInSecondRound(isStored: Bool) async throws {
+    let sync = begin(needsAll: true)
+    for copy in [ann, ben, ann] { try await copy.confirm() }
+    try await close(ben, isStored: isStored)
+    #expect(try await sync.value.copies.map(\.id) == [ann.state.id])
+  }
+
+  @Test("§5.9 a round does not wait for a copy that has closed before it began", arguments: [false, true])
+  func closingBeforeRound(isStored: Bool) async throws {
+    try await close(ben, isStored: isStored)
+    let round = try await doc.swarm.ask(
+      [ben.state.id], of: StateKey("doc"), result: nil, skipsGone: false, timeout: .zero, clock: ContinuousClock())
+    #expect(round.silent.isEmpty)
   }
 
   @Test("§4.18 one sync reports each lost or rejected edit, and so does its retry")

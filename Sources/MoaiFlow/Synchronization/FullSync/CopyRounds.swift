@@ -114,7 +114,7 @@ extension Swarm {
     let waiter = Waiter()
     step { machine in
       machine.copyRounds.begin(request, waitingFor: copies, waiter)
-      machine.copyRounds.stopWaiting(for: copies.filter { machine.core.copies[$0] == nil }, in: request)
+      machine.copyRounds.stopWaiting(for: copies.filter { !machine.core.copies.isOpen($0) }, in: request)
     }
     let asking = Task {
       repeat {
@@ -188,7 +188,7 @@ extension Swarm {
     }
   }
 
-  func openCopies(among copies: [KnownCopy]) -> [KnownCopy] { copies.filter { machine.core.copies[$0.id] != nil } }
+  func openCopies(among copies: [KnownCopy]) -> [KnownCopy] { copies.filter { machine.core.copies.isOpen($0.id) } }
 
   private func gossip(about copies: [ReplicaID], _ message: ([ReplicaID]) -> SyncMessage) {
     for start in stride(from: 0, to: copies.count, by: CopyCommand.limit) {

@@ -82,7 +82,7 @@ struct CopySync: Sendable {
     let round = await swarm.ask(asked, of: key, result: result, skipsGone: skipsGone, timeout: timeout, clock: clock)
     var sync = self
     sync.skipped = round.skipped
-    // A copy that has closed meanwhile has sent its edits, and needs no result.
+    // A copy that has closed meanwhile has sent or stored its edits, and needs no result.
     sync.copies = await swarm.openCopies(among: copies)
     for (index, copy) in sync.copies.enumerated() where round.silent.contains(copy.id) {
       let isSkipped = round.skipped.contains(copy.id)

@@ -8,9 +8,11 @@ struct CopyRecord: Sendable {
     let noticedAt: Revision
   }
 
+  /// The stream of a copy that has closed, and that its store can open again.
+  static let suspendedStream = CopyStreamID.max
+
   let owner: AgentID
   let key: StateKey
-  /// The greatest ID if the copy is suspended.
   var stream: CopyStreamID
   /// Whether the copy lives in the process of an embedded swarm, so that it ends with that process.
   var isInProcess: Bool
@@ -60,6 +62,9 @@ struct CopyTable: Sendable {
   var touched: [ReplicaID] = []
 
   subscript(copy: ReplicaID) -> CopyRecord? { records[copy] }
+
+  /// Whether the copy is known, and neither closed nor suspended.
+  func isOpen(_ copy: ReplicaID) -> Bool { records[copy].map { $0.stream != CopyRecord.suspendedStream } ?? false }
 
   /// In ascending order.
   func copies(of key: StateKey) -> [ReplicaID] { byKey[key]?.sorted() ?? [] }

@@ -17,7 +17,7 @@ extension SwarmState {
       for copy in suspended where copies[copy]?.owner ?? author != author { throw CopyRefusal.notYours(copy) }
       for copy in suspended where copies[copy]?.stream == stream {
         copies.update(copy) { [time] record in
-          record.stream = .max
+          record.stream = CopyRecord.suspendedStream
           record.lastSeen = time
           // It counts as absent since before any clock's start, which is longer than any expiry.
           record.absentSince = .min / 2
