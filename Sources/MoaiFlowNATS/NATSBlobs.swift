@@ -268,23 +268,47 @@ final class NATSBlobs: BlobStore {
       _ = try await end(of: epoch)
       throw .unreachable("the log is not available from any NATS server yet")
     }
-    return Self.page(from: answers)
+    let page = Self.page(from: answers, after: sequence)
+    guard page.isEmpty, let later = answers.compactMap(Self.blob).first(where: { $0.sequence > sequence }) else {
+      return page
+    }
+    // A response can lose messages, and a replica can lack some. Only the leader knows whether a gap is a trim.
+    let start = try await api("STREAM.INFO.\(Self.stream(epoch))", [:])["state"]?["first_seq"]?.intValue ?? 0
+    return start > sequence + 1 ? [later] : try await readFromLeader(epoch, after: sequence)
   }
 
-  /// The blobs in a response, each once. Several attempts of a request can deliver the same blob.
-  static func page(from messages: [NATSConnection.Message]) -> [StoredBlob] {
+  /// The consecutive blobs after `sequence` in a response. Several attempts of a request can deliver the same blob.
+  static func page(from messages: [NATSConnection.Message], after sequence: UInt64) -> [StoredBlob] {
     var page: [StoredBlob] = []
-    for blob in messages.lazy.compactMap(blob) where blob.sequence > page.last?.sequence ?? 0 { page.append(blob) }
+    for blob in messages.lazy.compactMap(blob) where blob.sequence == (page.last?.sequence ?? sequence) + 1 {
+      page.append(blob)
+    }
     return page
+  }
+
+  /// Returns only the next blob, because the leader's API has no batches.
+  private func readFromLeader(_ epoch: Epoch, after sequence: UInt64) async throws(BlobError) -> [StoredBlob] {
+    let ask: StateValue = ["seq": .int(Int64(sequence + 1)), "next_by_subj": .string(UTF8String("moai.j.\(epoch).*"))]
+    let message: StateValue?
+    do throws(BlobError) {
+      message = try await api("STREAM.MSG.GET.\(Self.stream(epoch))", ask)["message"]
+    } catch .absent {
+      return []
+    }
+    guard let found = message?["seq"]?.intValue.flatMap(UInt64.init(exactly:)),
+      let time = Self.milliseconds(message?["time"]?.stringValue),
+      let bytes = message?["data"]?.stringValue.flatMap(Base64.bytes)
+    else { throw .unreachable("a NATS server sent an incomplete message") }
+    return [StoredBlob(sequence: found, time: time, bytes: bytes)]
   }
 
   @Sendable private static func blob(_ message: NATSConnection.Message) -> StoredBlob? {
     guard let sequence = message.sequence else { return nil }
-    return StoredBlob(sequence: sequence, time: milliseconds(message) ?? 0, bytes: message.bytes)
+    return StoredBlob(sequence: sequence, time: milliseconds(message.time) ?? 0, bytes: message.bytes)
   }
 
-  private static func milliseconds(_ message: NATSConnection.Message) -> Int64? {
-    message.time.flatMap { try? Timestamp(rfc3339: $0) }?.milliseconds
+  private static func milliseconds(_ time: String?) -> Int64? {
+    time.flatMap { try? Timestamp(rfc3339: $0) }?.milliseconds
   }
 
   func trim(_ epoch: Epoch, through sequence: UInt64) async throws(BlobError) {
@@ -419,7 +443,7 @@ final class NATSBlobs: BlobStore {
     }
     if answer.status == "503" { return .unanswered }
     // The message itself, published again.
-    if let sequence = answer.sequence { return .stored(at: sequence, time: Self.milliseconds(answer)) }
+    if let sequence = answer.sequence { return .stored(at: sequence, time: Self.milliseconds(answer.time)) }
     guard let json = try? JSONParser().parse(answer.bytes) else {
       return .unknown("a NATS server sent a response that is not JSON")
     }

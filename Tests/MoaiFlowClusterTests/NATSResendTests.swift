@@ -45,11 +45,22 @@ struct NATSResendTests {
     }
   }
 
-  @Test("a page has each blob once if the responses to two attempts interleave")
-  func interleavedResponses() {
-    let messages = [5, 5, 6, 7, 6, 8, nil].map {
+  private func page(of sequences: [UInt64?]) -> [UInt64] {
+    let messages = sequences.map {
       NATSConnection.Message(subject: "", status: nil, sequence: $0, time: nil, bytes: [])
     }
-    #expect(NATSBlobs.page(from: messages).map(\.sequence) == [5, 6, 7, 8])
+    return NATSBlobs.page(from: messages, after: 4).map(\.sequence)
+  }
+
+  @Test("a page has each blob once if the responses to two attempts interleave")
+  func interleavedResponses() {
+    #expect(page(of: [5, 5, 6, 7, 6, 8, nil]) == [5, 6, 7, 8])
+  }
+
+  @Test("a page ends before a lost message, unless another attempt delivers it")
+  func lostMessage() {
+    #expect(page(of: [5, 7, 8, nil]) == [5])
+    #expect(page(of: [6, 7, nil]) == [])
+    #expect(page(of: [5, 7, 5, 6, 7, nil]) == [5, 6, 7])
   }
 }
