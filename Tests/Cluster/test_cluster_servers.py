@@ -7,6 +7,8 @@ import os
 import threading
 import time
 import unittest
+import urllib.error
+import urllib.request
 from collections.abc import Callable
 
 import pytest
@@ -16,6 +18,14 @@ from real_hub import RealHub, eventually, together
 from wrong_clock import set_wrong
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_time]
+
+
+def is_ready(hub: RealHub) -> bool:
+    try:
+        with urllib.request.urlopen(f"{hub.url}/readyz"):
+            return True
+    except urllib.error.HTTPError:
+        return False
 
 
 @unittest.skipUnless(PROGRAM, "SKIPPED: there is no nats-server")
@@ -104,7 +114,9 @@ class ClusterServers(unittest.TestCase):
                 found["leader"].append(wait(lambda leader=leader: self.servers.kill(leader)))
                 self.servers.start(leader)
                 self.servers.wait(self.servers.monitors[leader])
-                # Where they are since the last one was killed.
+                # The writers need only one hub, so the other can still be waiting for an election.
+                eventually(lambda: all(map(is_ready, hubs)))
+                # The writers use this hub since the other one was killed.
                 hub = hubs[number % 2]
                 found["hub"].append(wait(hub.kill))
                 hub.start()
