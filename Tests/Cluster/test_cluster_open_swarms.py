@@ -57,7 +57,10 @@ def test_a_closed_swarms_deadline_outlives_its_hub(hubs):
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="SKIPPED: it reads /proc")
-def test_closing_a_small_swarm_rewrites_no_other_swarms_checkpoint(servers, hubs):
+@pytest.mark.parametrize("settings", [{}, {"retention": {"history_ms": 3_600_000}}], ids=["plain", "retention"])
+def test_closing_a_small_swarm_rewrites_no_other_swarms_checkpoint(servers, hubs, settings):
+    """With a retention by time, each closing adds a run to the checkpoint, and merging the runs would erase them."""
+
     def write(name, value):
         client.swarm(name).join("app").state.set("value", value)
 
@@ -73,9 +76,9 @@ def test_closing_a_small_swarm_rewrites_no_other_swarms_checkpoint(servers, hubs
         eventually(lambda: open_counts(hubs)[0] == 0)
         for number in range(10):
             client.swarm(f"large{number}").state.value("value")
-        client.create_swarm("small")
+        client.create_swarm("small", settings)
         before = written_after_closing()
-        for number in range(4):
+        for number in range(10):
             write("small", number)
             after = written_after_closing()
     assert after - before < 500_000
