@@ -105,6 +105,8 @@ public struct Hub: Sendable {
       configuration: ApplicationConfiguration(
         address: .hostname(configuration.host, port: configuration.port), serverName: Hub.serverName),
       onServerRunning: { [context] channel in
+        // This fails only if the channel has closed.
+        try? await AcceptLimiter.install(on: channel)
         let port = channel.localAddress?.port ?? 0
         context.noteListening(on: port)
         await whenListening(port)

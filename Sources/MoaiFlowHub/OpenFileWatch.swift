@@ -2,7 +2,7 @@ import Foundation
 import Logging
 import Synchronization
 
-/// Logs when the process runs out of file descriptors. New connections then wait without any other sign.
+/// Logs when the process has no file descriptor for a connection. New connections then wait without any other sign.
 final class OpenFileWatch: Sendable {
   private let logger: Logger
   private let wasExhausted = Atomic(false)
@@ -10,9 +10,7 @@ final class OpenFileWatch: Sendable {
   init(logger: Logger) { self.logger = logger }
 
   func check() {
-    let descriptor = open("/dev/null", O_RDONLY | O_CLOEXEC)
-    let isExhausted = descriptor < 0 && (errno == EMFILE || errno == ENFILE)
-    if descriptor >= 0 { close(descriptor) }
+    let isExhausted = !OpenFileLimit.hasRoomForConnection
     guard wasExhausted.exchange(isExhausted, ordering: .relaxed) != isExhausted else { return }
     guard isExhausted else { return logger.notice("the hub can accept connections again") }
     logger.error(
@@ -32,6 +30,16 @@ package enum OpenFileLimit {
   static var current: UInt64 {
     var limit = rlimit()
     return getrlimit(resource, &limit) == 0 ? UInt64(limit.rlim_cur) : 0
+  }
+
+  /// Whether a new connection would leave the highest descriptors to other files: 64, or an eighth of a small limit.
+  static var hasRoomForConnection: Bool {
+    // The system assigns the lowest free descriptor.
+    let descriptor = open("/dev/null", O_RDONLY | O_CLOEXEC)
+    guard descriptor >= 0 else { return errno != EMFILE && errno != ENFILE }
+    close(descriptor)
+    let limit = current
+    return UInt64(descriptor) < limit - min(64, limit / 8)
   }
 
   /// Raises the soft limit as far toward `count` as the hard limit allows. It is usually 1,024 on Linux and 256 on macOS.

@@ -107,6 +107,19 @@ class HubLimits(unittest.TestCase):
         eventually(lambda: "can accept connections again" in self.hub.log)
         self.assertEqual(self.ann.state.increment("n").reading.value, 1)
 
+    def test_connections_leave_some_file_descriptors_free(self):
+        """Without any, libdispatch stops a busy process."""
+        resource.prlimit(self.hub.process.pid, resource.RLIMIT_NOFILE, (64, 64))
+        connections = [self.connect() for _ in range(80)]
+        for connection in connections:
+            connection.sendall(b"GET /healthz HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n")
+        eventually(lambda: "too many open files" in self.hub.log)
+        # Each connection that closes makes room for one that waits.
+        for connection in connections:
+            self.assertEqual(connection.recv(12), b"HTTP/1.1 200")
+            self.assertLess(len(os.listdir(f"/proc/{self.hub.process.pid}/fd")), 62)
+            connection.close()
+
     @pytest.mark.slow
     def test_a_value_of_5_mb_meets_an_ordinary_schema(self):
         item = {"properties": {"title": {"pattern": "^[a-z ]+$"}, "due": {"format": "date-time"}}}
