@@ -12068,9 +12068,9 @@ class _TaskRetries:
             del self._due_at[oldest]
 
 
-# _workers/frames.py: Reads the stacks of running threads. In CPython 3.11 and 3.12, a read of a frame holds a raw
-# pointer into the other thread's stack. If the read runs a finalizer, that can release the GIL. The other thread then
-# reuses the memory, and the read returns an arbitrary object or crashes. So no read here may run a finalizer.
+# _core/frames.py: Reads the stacks of running threads. In CPython 3.11 and 3.12, a read of a frame holds a raw pointer
+# into the other thread's stack. If the read runs a finalizer, that can release the GIL. The other thread then reuses
+# the memory, and the read returns an arbitrary object or crashes. So no read here may run a finalizer.
 
 _READ_VALUES = "__moaiflow_read_values__"
 
@@ -12079,13 +12079,19 @@ def _has_gil() -> bool:
     return getattr(sys, "_is_gil_enabled", lambda: True)()
 
 
+def _current_frames() -> dict[int, FrameType]:
+    """Like `sys._current_frames`, which can deadlock in Python 3.11 if it starts a garbage collection."""
+    frames: dict[int, FrameType] = _read_atomically(sys._current_frames)[0]
+    return frames
+
+
 def _thread_stacks() -> dict[int, list[FrameType]]:
     """The frames of each thread, innermost first. Without the GIL, no read is safe, so there are no stacks."""
     if not _has_gil():
         return {}
     stacks: dict[int, list[FrameType]] = {}
-    (tops,) = _read_atomically(sys._current_frames)
-    for ident, frame in tops.items():
+    frame: FrameType | None
+    for ident, frame in _current_frames().items():
         stacks[ident] = []
         while frame is not None:
             stacks[ident].append(frame)
@@ -15159,7 +15165,7 @@ class _Calls:
         """Whether a thread may go on to another write, after a late one that had no effect."""
         if self.log.harmless_write is None:
             return False
-        frames = sys._current_frames()
+        frames = _current_frames()
         return any(job in _stack_from(frames.get(thread)) for thread, job in self._late_writers.copy().items())
 
     def unsettled_writes(self) -> list[_TransactionCall]:
@@ -15197,7 +15203,7 @@ class _Calls:
         """Whether the function already waits in `future.exception()`."""
         return any(
             frame.f_code.co_name == "exception" and frame.f_locals.get("self") is future and _is_direct(frame.f_back)
-            for frame in _stack_from(sys._current_frames().get(self._owner)))
+            for frame in _stack_from(_current_frames().get(self._owner)))
 
 
 def _is_direct(caller: FrameType | None) -> bool:

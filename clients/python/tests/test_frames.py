@@ -8,7 +8,7 @@ import threading
 import weakref
 
 import pytest
-from moaiflow._workers.frames import _has_gil, _local_variable, _thread_stacks
+from moaiflow._core.frames import _has_gil, _local_variable, _thread_stacks
 
 # Each collection releases the GIL, as a finalizer can. The other thread then reuses its stack for other frames.
 COLLECTING_PROGRAM = """

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any, TypeVar, cast
 
+from .._core.frames import _current_frames
 from .._transactions.call_log import _CallKind, _CallLog, _RunPhase, _TransactionCall
 from .._transactions.examined_futures import _module_of, _on_examination, _stack_from
 
@@ -84,7 +85,7 @@ class _Calls:
         """Whether a thread may go on to another write, after a late one that had no effect."""
         if self.log.harmless_write is None:
             return False
-        frames = sys._current_frames()
+        frames = _current_frames()
         return any(job in _stack_from(frames.get(thread)) for thread, job in self._late_writers.copy().items())
 
     def unsettled_writes(self) -> list[_TransactionCall]:
@@ -122,7 +123,7 @@ class _Calls:
         """Whether the function already waits in `future.exception()`."""
         return any(
             frame.f_code.co_name == "exception" and frame.f_locals.get("self") is future and _is_direct(frame.f_back)
-            for frame in _stack_from(sys._current_frames().get(self._owner)))
+            for frame in _stack_from(_current_frames().get(self._owner)))
 
 
 def _is_direct(caller: FrameType | None) -> bool:

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from .._core.encoding import _idempotency_key
-from .frames import _has_gil
+from .._core.frames import _has_gil
 from .thread_monitor import _ThreadMonitor
 from .thread_waits import _publishing_wait, _threads_awaiting_current
 

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from types import FrameType
 
-from .frames import _local_variable, _thread_stacks
+from .._core.frames import _local_variable, _thread_stacks
 
 # The functions that wait for threads or futures, by module and name, with the variable that holds them.
 _WAITING_FUNCTIONS = {

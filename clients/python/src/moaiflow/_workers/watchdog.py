@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-import sys
 import threading
 import time
 import traceback
 from collections.abc import Iterator
 
 from .._core.errors import HubError, Unreachable, _log
+from .._core.frames import _current_frames
 from .._core.printable import _printable_lines
 from .._http.retry import _renewal_limits
 from .lease_keeper import _LeaseKeeper
@@ -69,7 +69,7 @@ class _Watchdog:
             was_blocked = is_blocked
 
     def _warn(self) -> None:
-        frame = sys._current_frames().get(self._loop_thread)
+        frame = _current_frames().get(self._loop_thread)
         stack = "".join(traceback.format_stack(frame, limit=20))
         summary = (
             f"the event loop is blocked, so a thread renews the leases of {self._keeper.agent} for up to "

@@ -22,13 +22,19 @@ def _has_gil() -> bool:
     return getattr(sys, "_is_gil_enabled", lambda: True)()
 
 
+def _current_frames() -> dict[int, FrameType]:
+    """Like `sys._current_frames`, which can deadlock in Python 3.11 if it starts a garbage collection."""
+    frames: dict[int, FrameType] = _read_atomically(sys._current_frames)[0]
+    return frames
+
+
 def _thread_stacks() -> dict[int, list[FrameType]]:
     """The frames of each thread, innermost first. Without the GIL, no read is safe, so there are no stacks."""
     if not _has_gil():
         return {}
     stacks: dict[int, list[FrameType]] = {}
-    (tops,) = _read_atomically(sys._current_frames)
-    for ident, frame in tops.items():
+    frame: FrameType | None
+    for ident, frame in _current_frames().items():
         stacks[ident] = []
         while frame is not None:
             stacks[ident].append(frame)
