@@ -183,7 +183,10 @@ let package = Package(
     .testTarget(name: "ReleasedProgramTests", dependencies: ["MoaiFlow"]),
     .testTarget(
       name: "MoaiFlowTests", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowTesting", "MoaiMerge", .logging],
-      exclude: ["Consensus/votes.txt", "Documents/Cases", "StoredForms/stored-forms.txt"], swiftSettings: features),
+      exclude: [
+        "Consensus/votes.txt", "Documents/Cases", "StoredForms/old-versions.txt", "StoredForms/stored-forms.txt",
+      ],
+      swiftSettings: features),
     .testTarget(
       name: "MoaiFlowSQLiteTests",
       dependencies: [

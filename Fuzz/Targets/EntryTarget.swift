@@ -19,7 +19,10 @@ package enum EntryTarget: FuzzTarget {
       let time = self.time(after: state.time, parts.byte())
       let bytes = parts.part()
       guard let (entry, applied) = try? state.apply(bytes: bytes, at: time) else { continue }
-      try Finding.unless(entry.encoded() == bytes, "a second spelling of \(entry)")
+      let encoded = entry.encoded()
+      // An entry of an old version is written in the current one.
+      try Finding.unless(encoded == bytes || encoded.first != bytes.first, "a second spelling of \(entry)")
+      try Finding.unless((try? Entry(decoding: encoded)) == entry, "\(entry) is read back differently")
       let line = entry.json(revision: state.revision, appendedAt: time, outcome: applied.outcome)
       try JSONTarget.checkWriting(line)
       for change in applied.changes { keys.insert(change.key) }

@@ -127,8 +127,7 @@ extension SwarmMachine {
       let lastSign = suspect.silence.map { now - $0 }
       accused[suspect.agent] = instant.monotonic
       var verdict = entry(
-        .agent(.fail(suspect.agent, incarnation: suspect.incarnation, lastSign: lastSign)),
-        version: Entry.sessionRulesVersion)
+        .agent(.fail(suspect.agent, incarnation: suspect.incarnation, lastSign: lastSign)))
       verdict.failureCause =
         health.isDisconnected(suspect.agent) ? .disconnected : silent.contains(suspect) ? .silent : .unanswered
       accept(verdict)

@@ -36,7 +36,9 @@ extension SwarmState {
       roster.rows[slot].record.report = report
     }
     returnLeases(after: event)
-    if entry.retiresAgent || isEphemeral && entry.followsSessionRules { tasks.unassign(from: agent, at: revision) }
+    if entry.retiresAgent || isEphemeral && entry.rules.contains(.retiresAgents) {
+      tasks.unassign(from: agent, at: revision)
+    }
     mail.note(event)
     // It may have registered with more than it had.
     tasks.feedsClaims = true
@@ -85,7 +87,7 @@ extension SwarmMachine {
     let due = core.agentsDueForRetirement(at: now)
     retirementCheckedAt = due.count > SwarmMachine.retirementBatch ? nil : instant.wall
     for agent in due.prefix(SwarmMachine.retirementBatch) {
-      accept(entry(.agent(.unregister(agent)), version: Entry.sessionRulesVersion))
+      accept(entry(.agent(.unregister(agent))))
     }
   }
 }

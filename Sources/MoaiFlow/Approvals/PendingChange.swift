@@ -53,14 +53,8 @@ package struct PendingChange: Sendable, Hashable {
     }
   }
 
-  /// The list for `on_approval` or `on_answer`. Released programs expect `ops` in every item that is not a deletion.
-  var json: StateValue {
-    .array(
-      items.map { item in
-        guard let fields = item.objectValue, item["ops"] == nil, item["delete"] == nil else { return item }
-        return .object(fields.setting("ops", to: []))
-      })
-  }
+  /// The list for `on_approval` or `on_answer`.
+  var json: StateValue { .array(items) }
 }
 
 extension ProposalSpecification {

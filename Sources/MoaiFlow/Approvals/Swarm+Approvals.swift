@@ -63,14 +63,14 @@ extension Swarm {
   nonisolated func approve(_ entry: Entry, shownChange: UInt64? = nil) async throws(SwarmError) -> Aftermath {
     for _ in 0..<Swarm.mergeAttempts {
       let aftermath: Aftermath
-      if let pending = try await drive(ReadOperation { $0.core.approval(by: entry.command, of: entry.author) }) {
+      if let command = entry.command, let pending = try await drive(ReadOperation { $0.core.approval(by: entry) }) {
         guard shownChange ?? pending.change.hash == pending.change.hash else {
           throw .invalid(field: "/change_hash", "is not the hash of the change for this answer; read the changes again")
         }
         let job = try pending.change.job()
         aftermath = try await inTurn(at: job.keys) { () throws(SwarmError) in
           let trial = try await trial(of: job, by: pending.author, else: shownChange == nil ? nil : entry.author)
-          return try await submit(planned(entry, approving: pending.change, by: trial)).get()
+          return try await submit(planned(entry, command, approving: pending.change, by: trial)).get()
         }
       } else {
         aftermath = try await submit(entry).get()
@@ -85,10 +85,12 @@ extension Swarm {
     for entry in await step({ $0.approvalsByRules(only: proposal) }) { _ = try await approve(entry) }
   }
 
-  private nonisolated func planned(_ entry: Entry, approving change: PendingChange, by trial: ChangeTrial) -> Entry {
+  private nonisolated func planned(
+    _ entry: Entry, _ command: Command, approving change: PendingChange, by trial: ChangeTrial
+  ) -> Entry {
     func entryWith(_ result: ApprovalPlan.Result) -> Entry {
       let plan = ApprovalPlan(change: change.hash, author: trial.author, premises: trial.premises, result: result)
-      return entry.planned(as: .approval(entry.command, plan))
+      return entry.planned(as: .approval(command, plan))
     }
     var reason = trial.reason
     if reason == nil {

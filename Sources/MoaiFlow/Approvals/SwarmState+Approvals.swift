@@ -47,6 +47,8 @@ extension SwarmState {
     }
   }
 
+  func approval(by entry: Entry) -> AuthoredChange? { entry.command.flatMap { approval(by: $0, of: entry.author) } }
+
   private func decision(by command: ConsensusCommand, of author: AgentID, on id: ProposalID, _ record: ProposalRecord)
     -> Decision?
   {

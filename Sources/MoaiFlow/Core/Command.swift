@@ -2,7 +2,7 @@ package import MoaiCRDT
 
 /// What an entry asks for, in the form that applies without history: one case per facet.
 ///
-/// Released programs can switch over all cases, so it gains no more. The tags in the binary form never change.
+/// The tags in the binary form never change.
 @nonexhaustive(warn)
 public enum Command: Sendable, Hashable {
   case state(StateCommand)

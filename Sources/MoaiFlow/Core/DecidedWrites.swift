@@ -9,15 +9,17 @@ struct DecidedWrites: Sendable {
 extension SwarmState {
   /// Makes the writes of a decision or an answer, all or none. A refusal does not undo the decision.
   ///
-  /// - Parameter verdicts: nil for plain writes, which keep the rules of the release that introduced them.
+  /// - Parameter verdicts: nil for plain writes.
   mutating func carryOut(
     _ decided: DecidedWrites, verdicts: [SchemaVerdict]? = nil, in transaction: inout Transaction, expired: Set<Int>
   ) -> Result<(keys: [KeyResult], changes: [StateChange]), StateRefusal> {
     transaction = transaction.next(by: agents.index(of: decided.author), decided.author)
+    let rules = transaction.rules
+    defer { transaction.rules = rules }
     if let verdicts {
       transaction.verdicts = verdicts
-      transaction.followsCorrectedRules = true
-      transaction.reportsAllLosses = true
+    } else if !rules.contains(.governsDecidedWrites) {
+      transaction.rules = []
     }
     do {
       let written = try write(decided.writes, in: &transaction, expired: expired)

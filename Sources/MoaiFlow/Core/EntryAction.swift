@@ -3,8 +3,7 @@ import MoaiCRDT
 extension Entry {
   /// The kind of an entry, with everything that applying it needs.
   ///
-  /// Released programs can switch over every ``Command``, so that enum cannot gain a case, and this one can. Switch over
-  /// it without a `default`, so that the compiler finds each place that must handle a new kind.
+  /// Switch over it without a `default`, so that the compiler finds each place that must handle a new kind.
   package enum Action: Sendable, Hashable {
     /// A command that needs nothing else.
     case command(Command)
@@ -54,27 +53,20 @@ package struct WriteTerms: Sendable, Hashable {
   var question: PlannedQuestion?
 }
 
-extension WriteTerms {
-  /// Whether only an entry of ``Entry/taggedVersion`` or later can hold the terms.
-  var needsTag: Bool { !checks.isEmpty || !followers.isEmpty || question != nil }
-}
-
 extension Entry.Action {
   /// The action for a command with terms. Equal bytes in the journal always give equal actions.
-  init(_ command: Command, terms: WriteTerms) {
-    let hasPatch = command.writesThatMayBeDocuments?.contains { $0.document != nil } ?? false
+  init(_ command: Command, terms: WriteTerms = WriteTerms()) {
+    let hasPatch = command.writesThatMayBeDocuments?.hasPatch == true
     self = hasPatch || terms != WriteTerms() ? .write(command, terms) : .command(command)
   }
 
-  /// The closest released command. The journal stores it, and ``Entry/command`` shows it.
-  var releasedCommand: Command {
+  /// Nil for an action that needs no command.
+  var command: Command? {
     switch self {
     case .command(let command), .write(let command, _), .settingsChange(let command, _),
       .submission(let command, _), .approval(let command, _), .selectiveClaim(let command, _):
       command
-    case .erasure(let erasure): .journal(.trim(to: erasure.horizon))
-    case .conflict(let conflict): .state(.write(conflict.checks))
-    case .copies, .failedCheck, .failedBound, .questionPrune, .notificationClaim, .agentSweep: .journal(.tick)
+    case .conflict, .copies, .failedCheck, .failedBound, .questionPrune, .erasure, .notificationClaim, .agentSweep: nil
     }
   }
 
@@ -88,20 +80,6 @@ extension Entry.Action {
       .erasure, .notificationClaim,
       .agentSweep:
       nil
-    }
-  }
-
-  /// The action with another ``copyEdit``. An action that cannot have one stays as it is.
-  func replacingStamp(with stamp: CopyEditStamp) -> Self {
-    switch self {
-    case .write(let command, var terms):
-      terms.copyEdit = stamp
-      return .write(command, terms)
-    case .conflict(var conflict):
-      conflict.copyEdit = stamp
-      return .conflict(conflict)
-    case .copies(let command, _): return .copies(command, stamp)
-    default: return self
     }
   }
 
@@ -137,4 +115,8 @@ extension Command {
     default: nil
     }
   }
+}
+
+extension [KeyWrite] {
+  var hasPatch: Bool { contains { $0.document != nil } }
 }

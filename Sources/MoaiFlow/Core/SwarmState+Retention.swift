@@ -12,12 +12,6 @@ extension SwarmState {
     return Deadlines.after(max(row.record.header.timestamp.milliseconds, renewedAt), idle)
   }
 
-  func writesExpiringKey(_ entry: Entry) -> Bool {
-    guard settings.deletesIdleKeys else { return false }
-    let writes = entry.command.delta?.writes ?? entry.command.writesThatMayBeDocuments ?? []
-    return writes.contains { settings.settings.policy(for: $0.key)?.idleMilliseconds != nil }
-  }
-
   /// Restarts the idle time of the keys that an accepted entry wrote without changing them.
   mutating func renewKeys(after result: Outcome.Result) {
     let results: [KeyResult]
@@ -81,7 +75,7 @@ extension SwarmState {
   /// Before the time of the entry has passed, and without a trace in the chain hash: so the checkpoint before the entry may
   /// be without it already (``erasedCheckpoint(_:)``).
   mutating func letGo(by entry: Entry) {
-    guard case .journal(.trim(let to)) = entry.command, to < revision else { return }
+    guard let to = entry.newHorizon, to < revision else { return }
     if case .erasure(let erasure) = entry.action { return erase(erasure) }
     letGo(entry.release, upTo: max(to, horizon.revision))
   }

@@ -60,7 +60,7 @@ package struct SwarmState: Sendable {
   ) -> Applied {
     precondition(revision == self.revision + 1, "entries apply in order, without gaps")
     self.revision = revision
-    if revision == 1 { settings.begin(isLargeSwarm: entry.startsLargeSwarm) }
+    if revision == 1 { settings.begin(isLargeSwarm: entry.rules.contains(.startsLargeSwarm)) }
     prolongLeases(by: entry, appendedAt: appendedAt)
     time = max(time, appendedAt)
     tasks.lost.beginEntry()
@@ -84,7 +84,7 @@ package struct SwarmState: Sendable {
     } else if case .agent(.fail) = entry.command, entry.delay(appendedAt: appendedAt) != nil {
       // The outage that delayed the verdict may also have kept the agent's heartbeats from its writer.
       outcome = Outcome(revision: revision, result: .agent(.unchanged))
-    } else if expired.slots.isEmpty, !entry.followsCopyRules, case .command(let command) = entry.action,
+    } else if expired.slots.isEmpty, case .command(let command) = entry.action,
       let write = PlainWrite(command),
       let result = execute(write, author: author, timestamp: timestamp, changes: &changes)
     {
@@ -101,13 +101,13 @@ package struct SwarmState: Sendable {
       noteUnchangedWrites(of: entry, after: result)
       if !state.losses.isEmpty { assignLosses(after: entry.action.copyEdit) }
       // A delta that came out of order, and a patch or verdict that was overtaken, are sent again under the same ID.
-      if !result.isReplicaRefusal, !result.lacksPlan, !(result.isOvertaken && entry.followsDocumentRules) {
+      if !result.isReplicaRefusal, !result.lacksPlan, !(result.isOvertaken && entry.isReplannedUnderSameID) {
         remembered.remember(
           .init(requestHash: entry.requestHash, outcome: outcome, time: time), as: key, deadlines: &deadlines)
       }
     }
     if !copies.records.isEmpty { markCopies(ofKeysDeletedBy: changes) }
-    if entry.renewsKeys, !outcome.isRepeat { renewKeys(after: outcome.result) }
+    if settings.deletesIdleKeys, entry.renewsKeys, !outcome.isRepeat { renewKeys(after: outcome.result) }
     extendChain(payloadHash: payloadHash, appendedAt: appendedAt, outcome: outcome)
     return Applied(
       outcome: outcome, author: entry.author, timestamp: timestamp, decidedWrites: decidedWrites,
@@ -179,8 +179,7 @@ package struct SwarmState: Sendable {
       epoch: epoch, revision: revision, timestamp: timestamp, author: author, authorName: entry.author,
       horizon: horizon.revision, offline: offline(entry.command), reusing: takeBuffers())
     transaction.touchedBefore = expired
-    transaction.followsCorrectedRules = entry.followsCorrectedRules
-    transaction.reportsAllLosses = entry.followsCopyRules
+    transaction.rules = entry.rules
     transaction.isCopyEdit = entry.action.copyEdit != nil
     defer { buffers = transaction.releaseBuffers() }
     do {
@@ -245,7 +244,7 @@ package struct SwarmState: Sendable {
       digest(transaction)
       return (.state(state.outcome(of: rewind, at: revision)), changes)
     case .settings(let command):
-      try settings.apply(command, version: entry.version)
+      try settings.apply(command, rules: entry.rules)
       links = nil
       scheduleIdleKeys()
       scheduleReplicas()

@@ -18,10 +18,8 @@ struct Transaction {
   let offline: OfflineOrigin?
   /// Keys that this entry has touched before: journal time deleted them (rule §4.1), or an earlier one of several decisions wrote them.
   var touchedBefore: Set<Int> = []
-  /// See ``Entry/followsCorrectedRules``.
-  var followsCorrectedRules = false
-  /// See ``Entry/followsCopyRules``.
-  var reportsAllLosses = false
+  /// The rules of the entry.
+  var rules: EntryRules = []
   /// Whether the entry is a copy's edit, for which a part with too many concurrent writes drops its oldest hidden one.
   var isCopyEdit = false
   /// The edits that the writes so far have hidden or ignored.
@@ -62,6 +60,7 @@ struct Transaction {
       epoch: epoch, revision: revision, timestamp: timestamp, author: author, authorName: name, horizon: horizon,
       reusing: releaseBuffers())
     next.touchedBefore = touched
+    next.rules = rules
     next.operations = operations
     next.digest = digest
     return next

@@ -91,7 +91,7 @@ struct Counterfactual {
             authorName: agents[fact.author], offline: offline(entry.command))
         // Held here too, it would be copied by the next write.
         transaction = nil
-        current.followsCorrectedRules = entry.followsCorrectedRules
+        current.rules = entry.rules
         switch fact.kind {
         case .expiry: write(KeyWrite(key: key, content: .delete), of: key, fact, in: &current)
         case .write:
@@ -111,12 +111,12 @@ struct Counterfactual {
     }
   }
 
-  private func offline(_ command: Command) -> OfflineOrigin? {
-    command.delta.map { OfflineOrigin($0, removed: removed[$0.replica]) }
+  private func offline(_ command: Command?) -> OfflineOrigin? {
+    command?.delta.map { OfflineOrigin($0, removed: removed[$0.replica]) }
   }
 
-  private mutating func noteEarlyRemovals(by write: KeyWrite, of command: Command) {
-    guard let delta = command.delta, table.earlyRemoves(write) else { return }
+  private mutating func noteEarlyRemovals(by write: KeyWrite, of command: Command?) {
+    guard let delta = command?.delta, table.earlyRemoves(write) else { return }
     for (replica, last) in delta.seen.entries.map({ ($0.id, $0.number) }) where replica != delta.replica {
       removed[replica, default: EarlyRemovals()].note(write, upTo: last)
     }

@@ -88,11 +88,11 @@ extension KeyWrite {
   /// Up to which revision the writer had evidently seen the key. Without a base an operation that replaces or removes
   /// is taken to have looked; one that only adds is not.
   fileprivate func sight(at revision: Revision) -> Revision? {
-    switch change {
+    switch content {
     // The condition of a patch is the hub's. An edit without a base has seen nothing.
     case .patch(let write): write.sent == nil ? nil : condition
-    case .plain(.delete): base ?? condition ?? revision - 1
-    case .plain(.operations), .plain(.value):
+    case .delete: base ?? condition ?? revision - 1
+    case .operations, .value:
       base ?? condition ?? (operations.contains { $0.replaces } ? revision - 1 : nil)
     }
   }

@@ -79,9 +79,9 @@ extension SwarmState {
     }
     var transaction = Transaction(
       epoch: epoch, revision: revision, timestamp: item.timestamp, author: agents.index(of: entry.author),
-      authorName: entry.author, offline: entry.command.delta.map { OfflineOrigin($0, removed: nil) })
+      authorName: entry.author, offline: entry.command?.delta.map { OfflineOrigin($0, removed: nil) })
     transaction.touchedBefore = item.expires ? Set(state.keys.slot(of: entries.key).map { [$0] } ?? []) : []
-    transaction.followsCorrectedRules = entry.followsCorrectedRules
+    transaction.rules = entry.rules
     transaction.isCopyEdit = entry.action.copyEdit != nil
     if item.writes {
       guard (try? write(entry, to: entries, in: &transaction)) == true else { return nil }
@@ -101,7 +101,7 @@ extension SwarmState {
         rewind, in: &transaction, settings: entries.settings, agents: agents, pastEpochs: pastEpochs.rewound)
       return true
     }
-    let all = entry.command.delta.map { $0.writes(at: $0.base(in: pastEpochs.epoch(of: revision, else: epoch))) }
+    let all = entry.command?.delta.map { $0.writes(at: $0.base(in: pastEpochs.epoch(of: revision, else: epoch))) }
     let writes = (all ?? entry.writes).filter { $0.key == entries.key }
     // The other writes of a replica's delta decide which dots these take.
     guard !entry.mayDecide, !writes.isEmpty, all?.count ?? writes.count == writes.count else { return false }

@@ -7,7 +7,7 @@ extension LogPage.Item {
   package var rebuiltBytes: Int { wholeLines.values.reduce(0) { $0 + $1.approximateSize } }
 
   var keysWithTextSteps: [StateKey] {
-    guard entry.version >= Entry.liveDocumentsVersion, !outcome.isRepeat, outcome.result.facet?.hasWritten == true
+    guard !outcome.isRepeat, outcome.result.facet?.hasWritten == true
     else { return [] }
     return entry.writes.filter { $0.document?.patch.hasTextChanges == true }.map(\.key)
   }

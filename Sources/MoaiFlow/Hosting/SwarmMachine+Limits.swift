@@ -54,7 +54,7 @@ extension SwarmMachine {
     if meter.revision == nil { measureData() }
     let queued = queue.bytes + queue.written.reduce(0) { $0 + $1.payload.count }
     guard meter.bytes + meter.added + queued + bytes > quota else { return nil }
-    if entry.command.startsTasks { return claimRefusal(quota: quota, remedy: limits.remedy) }
+    if entry.command?.startsTasks == true { return claimRefusal(quota: quota, remedy: limits.remedy) }
     let growth = core.growth(by: entry, bytes: bytes, countingResults: false)
     guard growth > 0 else { return nil }
     // The tolerance keeps a nearly full swarm from being measured for each write.

@@ -40,11 +40,9 @@ extension SwarmState {
   func growth(by entry: Entry, bytes: Int, countingResults: Bool) -> Int {
     if entry.author == .journal { return 0 }
     if case .conflict(let conflict) = entry.action { return conflict.kept?.count ?? 0 }
-    // A copy must be able to open, so that it can delete.
-    if case .copies = entry.action { return 0 }
     switch entry.command {
     case .state(.write), .replica(.delta), .task(.write, _):
-      return entry.command.facet.writes.reduce(0) { $0 + growth(by: $1) }
+      return entry.writes.reduce(0) { $0 + growth(by: $1) }
     case .task(.create, _), .task(.begin, _), .task(.plan, _), .message(.send, _), .consensus(.propose, _),
       .question(.ask, _), .state(.rewind):
       return bytes
@@ -53,7 +51,8 @@ extension SwarmState {
       result?.encode(into: &writer)
       let rest = bytes - writer.bytes.count
       return rest > Self.smallEntryBytes ? rest : 0
-    case .journal, .settings, .message: return 0
+    // Commands about copies are among the actions without a command. A copy must be able to open, so that it can delete.
+    case .journal, .settings, .message, nil: return 0
     default: return bytes > Self.smallEntryBytes ? bytes : 0
     }
   }
@@ -71,11 +70,11 @@ extension SwarmState {
       case .increment, .share, .remove, .removeField: 0
       }
     }
-    switch write.change {
+    switch write.content {
     case .patch(let document): return overhead + document.patch.sizeChange
-    case .plain(.delete): return -size
-    case .plain(.value(_, let operations)): return operations.reduce(overhead - size) { $0 + added(by: $1) }
-    case .plain(.operations(let operations)):
+    case .delete: return -size
+    case .value(_, let operations): return operations.reduce(overhead - size) { $0 + added(by: $1) }
+    case .operations(let operations):
       return operations.reduce(operations.first?.type == .register ? overhead - size : overhead) { $0 + added(by: $1) }
     }
   }

@@ -11,18 +11,18 @@ struct CommandOperation<Answer: Sendable>: LocalOperation {
   private let id: CommandID
   private let command: @Sendable (Epoch) -> Command
   private let read: Read
-  private let followsWorkerRules: Bool
+  private let choices: Entry.Choices
 
   var agent: AgentID? { author }
 
   /// - Parameter read: builds the result from an outcome of this command. Nil is a programming error.
   init(
-    by author: AgentID, via: AgentID?, id: CommandID, followsWorkerRules: Bool = false,
+    by author: AgentID, via: AgentID?, id: CommandID, choices: Entry.Choices = [],
     command: @escaping @Sendable (Epoch) -> Command,
     read: @escaping Read
   ) {
     (self.author, self.via, self.id, self.command, self.read) = (author, via, id, command, read)
-    self.followsWorkerRules = followsWorkerRules
+    self.choices = choices
   }
 
   mutating func step(_ event: OperationEvent, in swarm: inout SwarmMachine) throws(SwarmError) -> OperationStep<Answer>
@@ -45,9 +45,11 @@ struct CommandOperation<Answer: Sendable>: LocalOperation {
     let command = command(swarm.epoch(of: id, by: author))
     var writer = ByteWriter()
     command.untraced.encode(into: &writer)
-    if followsWorkerRules { writer.varint(Entry.workerRulesVersion) }
-    return Entry(author: author, via: via, id: id, requestHash: writer.bytes.stableHash, command: command)
-      .followingWorkerRules(if: followsWorkerRules)
+    // Stored outcomes have this hash, so the number cannot change.
+    if choices.contains(.prunesDeadTasks) { writer.varint(5) }
+    return Entry(
+      author: author, via: via, id: id, requestHash: writer.bytes.stableHash, action: Entry.Action(command),
+      choices: choices)
   }
 
   private func finish(_ outcome: Outcome, in swarm: SwarmMachine) throws(SwarmError) -> OperationStep<Answer> {

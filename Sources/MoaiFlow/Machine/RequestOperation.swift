@@ -160,7 +160,6 @@ extension SwarmMachine {
       return .known(Outcome(revision: 0, result: .refused(hopeless)))
     }
     let entry = Entry(author: request.author, via: request.via, id: id, requestHash: hash, command: command)
-      .reportingLosses()
     switch request.stage {
     case .planned(var terms):
       terms.question = question
@@ -173,16 +172,7 @@ extension SwarmMachine {
     guard core.settings.settings.firstNeedingRehearsal(of: command.keysWithNewValues) == nil,
       core.approval(by: command, of: request.author) == nil
     else { return .needsPlan }
-    return .new(writesOversizedValue(entry) ? entry.followingCorrectedRules() : entry)
-  }
-
-  /// Whether the entry writes to a value that exceeds the size limit, which happens after the limit was lowered.
-  private func writesOversizedValue(_ entry: Entry) -> Bool {
-    let limit = core.settings.settings.limits.valueBytes
-    guard limit < SwarmLimits.maximumValueBytes else { return false }
-    return entry.writes.contains { write in
-      core.state.keys.slot(of: write.key).map { core.state.keys[$0].record.viewSize > limit } ?? false
-    }
+    return .new(entry)
   }
 
   /// The outcome of a retry, or of a request that can never succeed.
@@ -206,9 +196,7 @@ extension SwarmMachine {
     switch request.body {
     case .settings(var settings):
       try settings.topology.center?.checkIsMember("/topology/center")
-      if !settings.limits.choosesValueBytes {
-        settings.limits.valueBytes = max(settings.limits.valueBytes, core.settings.settings.limits.valueBytes)
-      }
+      if !settings.limits.choosesValueBytes { settings.limits.valueBytes = core.settings.settings.limits.valueBytes }
       return .settings(.replace(settings))
     case .replica(let command):
       switch command {

@@ -39,8 +39,6 @@ extension SwarmMachine {
     _ reply: @escaping @Sendable (Result<Aftermath, SwarmError>) -> Void = { _ in }
   ) -> CommandQueue.Item {
     var entry = entry
-    entry.startsLargeSwarm = core.revision == 0
-    entry.renewsKeys = core.writesExpiringKey(entry)
     if stalenessLimit != nil { entry.sentAt = instant.wall - lead + lag - overdue }
     return CommandQueue.Item(entry: entry, payload: entry.encoded(), readsBack: readsBack, reply: reply)
   }
@@ -71,7 +69,7 @@ extension SwarmMachine {
     options.historyIndexer?.note(entry, applied, in: core)
     if case .journal(.resumed) = entry.command { (supervisedAt, contact.owesResumption) = (instant, false) }
     if core.remembered.isShared { volatileMemory.forget(keysWrittenBy: entry, applied) }
-    if case .journal(.trim) = entry.command { forgetTrimmedHistory() }
+    if entry.newHorizon != nil { forgetTrimmedHistory() }
     if case .erasure(let erasure) = entry.action, erasure.scope != .expired { erasedAt = revision }
     options.logger?.log(applied, of: entry, in: core)
     publish(applied)
@@ -80,7 +78,7 @@ extension SwarmMachine {
     // Results of other hubs' entries are cached too. If such a hub fails, its clients retry here.
     let isKept = item?.readsBack != false && applied.outcome.keyLeftSmall(in: core.state) != nil
     let readsBack = (item?.readsBack ?? isKept) && !applied.outcome.isRepeat
-    let answers = readsBack ? answers(about: entry.command.agent, applied.outcome) : nil
+    let answers = readsBack ? answers(about: entry.command?.agent, applied.outcome) : nil
     if isKept, let answers { latestWrites.note(answers, to: entry.author, at: revision) }
     return item.map { CommandQueue.Answer(item: $0, aftermath: Aftermath(applied.outcome, answers)) }
   }

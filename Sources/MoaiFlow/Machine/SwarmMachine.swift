@@ -134,8 +134,8 @@ package struct SwarmMachine: Sendable {
   var horizon: Revision { max(core.horizon.revision, floor) }
 
   /// An entry that the swarm writes on its own behalf.
-  func entry(_ command: Command, version: UInt64 = 0) -> Entry {
-    Entry(author: .journal, id: options.makeCommandID(), requestHash: 0, command: command, version: version)
+  func entry(_ command: Command) -> Entry {
+    Entry(author: .journal, id: options.makeCommandID(), requestHash: 0, command: command)
   }
 
   /// Stops permanently, because the journal is corrupt or unreachable. Queued commands, feeds and waits fail with

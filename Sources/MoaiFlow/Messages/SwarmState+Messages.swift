@@ -19,8 +19,9 @@ extension SwarmState {
   mutating func plan(_ messages: [OutgoingMessage], by entry: Entry) throws(MessageRefusal) -> MailTable.Plan {
     let links = messages.contains { $0.isRouted } ? topology() : nil
     var plan = try mail.plan(
-      messages, by: entry.author, to: roster, along: links, at: time, skippingFailedIfFull: entry.followsSessionRules)
-    guard entry.followsCorrectedRules else { return plan }
+      messages, by: entry.author, to: roster, along: links, at: time,
+      skippingFailedIfFull: entry.rules.contains(.skipsFullMailboxes))
+    guard entry.rules.contains(.reservesRepliesForRequester) else { return plan }
     plan.requesters = messages.enumerated().map { index, message in
       guard let request = message.replyTo else { return [] }
       return Set(plan.recipients(of: index).filter { hasSent(request, $0) })

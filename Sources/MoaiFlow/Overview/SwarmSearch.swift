@@ -101,7 +101,7 @@ extension SwarmState {
       let texts = [body.searchText] + record.specification.options + reasons
       return match(.proposal, id, title: body.label, by: record.author, texts)
     }
-    collect(messages.flatMap { item in item.entry.command.messages.map { (item, $0) } }) { item, message in
+    collect(messages.flatMap { item in (item.entry.command?.messages ?? []).map { (item, $0) } }) { item, message in
       let recipient = if case .agent(let agent) = message.recipient { "\(agent)" } else { "everyone" }
       return match(
         .message, Cursor(epoch: epoch, revision: item.revision), title: "\(item.entry.author) to \(recipient)",

@@ -13,7 +13,7 @@ struct EndQuestionOperation: LocalOperation {
     switch try command.step(event, in: &swarm) {
     case .done(let status): return .done(.decided(status))
     case .append(let entry, _):
-      return swarm.core.approval(by: entry.command, of: entry.author) == nil ? .append(entry) : .done(.needsPlan)
+      return swarm.core.approval(by: entry) == nil ? .append(entry) : .done(.needsPlan)
     case .find, .read, .wait: preconditionFailure("a command only appends its entry")
     }
   }

@@ -11,24 +11,22 @@ struct SettingsTable: Sendable {
   /// Whether a policy lets keys go that nobody changes.
   private(set) var deletesIdleKeys = false
   private var isDirty = false
-  /// Whether checkpoints hold a record of them: not for the defaults of release 0.5.0.
+  /// Whether checkpoints have a record of the settings. One without it has the defaults, and the small size limit.
   private var isKept = false
 
   /// Fixes the size limit of a swarm without settings, which depends on its first entry (rule §2.1).
   mutating func begin(isLargeSwarm: Bool) {
     guard !isKept else { return }
-    if !isLargeSwarm { settings.limits.valueBytes = SwarmLimits.releasedValueBytes }
+    if !isLargeSwarm { settings.limits.valueBytes = SwarmLimits.smallValueBytes }
     isDirty = isLargeSwarm
     isKept = isLargeSwarm
   }
 
-  /// - Parameter version: that of the entry.
-  mutating func apply(_ command: SettingsCommand, version: UInt64) throws(SettingsRefusal) {
+  mutating func apply(_ command: SettingsCommand, rules: EntryRules) throws(SettingsRefusal) {
     switch command {
     case .replace(let new):
-      let isReleased = version < Entry.liveDocumentsVersion
-      try SettingsTable.check(
-        new, valueBytes: isReleased ? SwarmLimits.releasedValueBytes : SwarmLimits.maximumValueBytes)
+      let largest = rules.contains(.allowsLargeValues) ? SwarmLimits.maximumValueBytes : SwarmLimits.smallValueBytes
+      try SettingsTable.check(new, valueBytes: largest)
       take(new)
       isDirty = true
       isKept = true

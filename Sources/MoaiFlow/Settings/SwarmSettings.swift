@@ -102,13 +102,12 @@ public struct HistoryRetention: Sendable, Hashable {
 public struct SwarmLimits: Sendable, Hashable {
   /// The most bytes of canonical JSON in one key's value. Raising it costs memory for every reader of a large key.
   ///
-  /// A new swarm allows 8 MiB. A swarm from release 0.5.0 or earlier allows 512 KiB. Unless you set this, new
-  /// settings keep a swarm's limit if it is above 512 KiB.
+  /// A new swarm allows 8 MiB. Unless you set this, new settings keep the swarm's current limit.
   public var valueBytes: Int {
     get { valueLimit.bytes }
     set { valueLimit = ValueLimit(bytes: newValue, isChosen: true) }
   }
-  private var valueLimit = ValueLimit(bytes: SwarmLimits.releasedValueBytes, isChosen: false)
+  private var valueLimit = ValueLimit(bytes: SwarmLimits.maximumValueBytes, isChosen: false)
   /// Writes of one register or field that have not seen each other. Raising it lets writers with stale bases pile up
   /// more of them before they are told to read again.
   public var siblings: Int
@@ -127,23 +126,18 @@ public struct SwarmLimits: Sendable, Hashable {
   /// One day.
   public static let defaultRetireAfter: Int64 = 24 * 60 * 60 * 1000
   public static let maximumValueBytes = ValueLimits.largestBytes
-  /// The limit of a swarm that release 0.5.0 or earlier created.
-  package static let releasedValueBytes = 512 << 10
+  /// The limit of a swarm whose first entry lacks ``EntryRules/startsLargeSwarm``.
+  package static let smallValueBytes = 512 << 10
   /// Thirty days.
   public static let defaultReplicaIdle: Int64 = 30 * 24 * 60 * 60 * 1000
 
+  /// - Parameter valueBytes: nil keeps the swarm's current limit.
   public init(
-    valueBytes: Int = SwarmLimits.maximumValueBytes, siblings: Int = 64,
-    replicaIdleMilliseconds: Int64 = SwarmLimits.defaultReplicaIdle
+    valueBytes: Int? = nil, siblings: Int = 64, replicaIdleMilliseconds: Int64 = SwarmLimits.defaultReplicaIdle
   ) {
-    self.init(siblings: siblings, replicaIdleMilliseconds: replicaIdleMilliseconds)
-    self.valueBytes = valueBytes
-  }
-
-  /// Limits that choose no ``valueBytes``.
-  public init(siblings: Int = 64, replicaIdleMilliseconds: Int64 = SwarmLimits.defaultReplicaIdle) {
     self.siblings = siblings
     self.replicaIdleMilliseconds = replicaIdleMilliseconds
+    if let valueBytes { self.valueBytes = valueBytes }
   }
 
   package var choosesValueBytes: Bool { valueLimit.isChosen }

@@ -30,6 +30,7 @@ struct EarlierWrites {
     case .value(let written, _): type = type ?? written
     case .operations(let operations):
       if operations.contains(where: { $0.creates }) { type = type ?? write.declaredType ?? operations.first?.type }
+    case .patch: break
     }
     for operation in write.operations { note(operation) }
   }

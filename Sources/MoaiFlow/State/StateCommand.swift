@@ -11,22 +11,17 @@ public enum StateCommand: Sendable, Hashable {
 
 /// The write of one key inside an entry.
 public struct KeyWrite: Sendable, Hashable {
-  public enum Content: Sendable, Hashable {
+  package enum Content: Sendable, Hashable {
     case operations([StateOperation])
     /// The operations of a whole value; the key comes into being even if there are none (an empty set).
     case value(CRDTType, [StateOperation])
     case delete
-  }
-
-  /// The kind of the write. Unlike the released ``Content``, it can gain a case.
-  package enum Change: Sendable, Hashable {
-    case plain(Content)
     /// A merged document write (rule §4.14).
     indirect case patch(PatchWrite)
   }
 
   public let key: StateKey
-  package let change: Change
+  package let content: Content
   /// What the writer had seen (rule §4.3). Nil: `condition`, else everything before this entry.
   public let base: Revision?
   /// Holds when it equals the key's revision when the entry applies; 0: the key is absent (rule §4.5).
@@ -34,23 +29,15 @@ public struct KeyWrite: Sendable, Hashable {
   public let declaredType: CRDTType?
   public let strategy: KeyStrategy?
 
-  /// The write's content. A document write appears as an empty list of operations.
-  public var content: Content {
-    switch change {
-    case .plain(let content): content
-    case .patch: .operations([])
-    }
-  }
-
   /// The patch of a document write.
-  package var document: PatchWrite? { if case .patch(let write) = change { write } else { nil } }
+  package var document: PatchWrite? { if case .patch(let write) = content { write } else { nil } }
 
-  public init(
+  package init(
     key: StateKey, content: Content, base: Revision? = nil, condition: Revision? = nil, declaredType: CRDTType? = nil,
     strategy: KeyStrategy? = nil
   ) {
     self.key = key
-    change = .plain(content)
+    self.content = content
     self.base = base
     self.condition = condition
     self.declaredType = declaredType
@@ -60,7 +47,7 @@ public struct KeyWrite: Sendable, Hashable {
   /// - Parameter revision: the key's revision when the patch was made, or 0 if the key was absent.
   init(key: StateKey, _ write: PatchWrite, at revision: Revision) {
     self.key = key
-    change = .patch(write)
+    content = .patch(write)
     base = nil
     condition = revision
     declaredType = nil
@@ -69,16 +56,16 @@ public struct KeyWrite: Sendable, Hashable {
 
   /// The operations of a plain write. A patch gets its operations when it is applied.
   var operations: [StateOperation] {
-    switch change {
-    case .plain(.operations(let operations)), .plain(.value(_, let operations)): operations
-    case .plain(.delete), .patch: []
+    switch content {
+    case .operations(let operations), .value(_, let operations): operations
+    case .delete, .patch: []
     }
   }
 
   /// The number of operations that applying it makes.
   var operationCount: Int {
-    switch change {
-    case .plain: operations.count
+    switch content {
+    case .operations, .value, .delete: operations.count
     case .patch(let write): write.operationCount
     }
   }
@@ -135,12 +122,12 @@ extension KeyWrite {
     writer.optionalRevision(condition)
     writer.byte(declaredType?.tag ?? 0)
     writer.byte(strategy?.tag ?? 0)
-    switch change {
-    case .plain(.delete): writer.byte(0)
-    case .plain(.operations(let operations)):
+    switch content {
+    case .delete: writer.byte(0)
+    case .operations(let operations):
       writer.byte(1)
       writer.operations(operations)
-    case .plain(.value(let type, let operations)):
+    case .value(let type, let operations):
       writer.byte(2)
       writer.byte(type.tag)
       writer.operations(operations)

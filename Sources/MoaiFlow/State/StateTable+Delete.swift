@@ -11,7 +11,9 @@ extension StateTable {
     guard let sight, keys[slot].record.touchedAt > sight.base else { return delete(slot, in: &transaction) }
     // The writer did not mean to delete a newer incarnation. A replica's own writes may be part of it, and those go.
     let knowsIncarnation = sight.contains(keys[slot].record.header)
-    guard knowsIncarnation || sight.offline != nil && transaction.followsCorrectedRules else { return }
+    guard knowsIncarnation || sight.offline != nil && transaction.rules.contains(.deletesSeenOfflineWrites) else {
+      return
+    }
     switch keys[slot].record.contents {
     case .deleted: return
     case .counter(let counter):

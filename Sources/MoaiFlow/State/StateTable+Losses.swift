@@ -40,7 +40,7 @@ extension StateTable {
       agent: transaction.authorName, revision: transaction.revision, reason: .removalIgnored, winner: winner,
       path: part.path)
     transaction.losses.append(LostWrite(key: keys.id(of: slot), edit: edit, replica: transaction.offline?.replica))
-    guard transaction.reportsAllLosses, overwrote.count < Overwritten.limit else { return }
+    guard transaction.rules.contains(.reportsAllLosses), overwrote.count < Overwritten.limit else { return }
     overwrote.append(Overwritten(edit))
   }
 }

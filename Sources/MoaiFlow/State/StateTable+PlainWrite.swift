@@ -18,14 +18,14 @@ struct PlainWrite {
       writes[0].strategy == nil
     else { return nil }
     let asked: CRDTType?
-    switch writes[0].change {
-    case .plain(.operations(let operations)):
+    switch writes[0].content {
+    case .operations(let operations):
       self.operations = operations
       asked = nil
-    case .plain(.value(let type, let operations)):
+    case .value(let type, let operations):
       self.operations = operations
       asked = type
-    case .plain(.delete), .patch: return nil
+    case .delete, .patch: return nil
     }
     guard operations.count == 1 else { return nil }
     (key, type) = (writes[0].key, operations[0].type)

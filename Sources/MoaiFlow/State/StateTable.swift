@@ -56,8 +56,8 @@ struct StateTable: Sendable {
     var write = write
     // A key that this entry has created has no revision yet, even if its slot had one before.
     let current = live.map { keys[$0].record.header.version == 0 ? 0 : keys[$0].revision } ?? 0
-    switch write.change {
-    case .plain:
+    switch write.content {
+    case .operations, .value, .delete:
       guard write.condition ?? current == current else { throw .conditionFailed(write.key, current: current) }
     case .patch(let document):
       guard write.condition == current else { throw .changedSincePlanned(write.key) }
@@ -100,7 +100,8 @@ struct StateTable: Sendable {
     begin(slot, in: &transaction)
     let sum = keys[slot].record.counterSum
     // A value that exceeds a lowered limit may shrink step by step (rule §4.12).
-    let allowedSize = live != nil && transaction.followsCorrectedRules ? keys[slot].record.viewSize : 0
+    let allowedSize =
+      live != nil && transaction.rules.contains(.shrinksOversizedValues) ? keys[slot].record.viewSize : 0
     var overwrote: [Overwritten] = []
     for operation in write.operations {
       try apply(
@@ -222,7 +223,7 @@ struct StateTable: Sendable {
     let before = shares.standing
     keys[slot].record.contents = .deleted
     let fits = !overflowed && shares.set(new, of: transaction.author)
-    if fits, transaction.followsCorrectedRules, let dot = transaction.lastOfflineDot {
+    if fits, transaction.rules.contains(.deletesSeenOfflineWrites), let dot = transaction.lastOfflineDot {
       shares.noteOfflineIncrement(dot, by: transaction.author, at: transaction.revision)
     } else if fits {
       shares.noteTouch(by: transaction.author, at: transaction.revision)
@@ -255,7 +256,7 @@ struct StateTable: Sendable {
     guard let replacement else { throw .tooManySiblings(keys.id(of: slot), limit: limit) }
     for (_, unseen) in replacement.unseen where unseen.value != value && overwrote.count < Overwritten.limit {
       // Two writers can share an agent's name.
-      guard unseen.agent != transaction.author || transaction.reportsAllLosses else { continue }
+      guard unseen.agent != transaction.author || transaction.rules.contains(.reportsAllLosses) else { continue }
       overwrote.append(Overwritten(agent: agents[unseen.agent], revision: unseen.entered))
     }
     if !replacement.unseen.isEmpty {

@@ -194,7 +194,7 @@ extension WriteRequest {
       check.fields.json.encode(into: &writer)
     case .copyEdit(let edit):
       writer.byte(8)
-      edit.stamp.encode(into: &writer, version: Entry.liveDocumentsVersion)
+      edit.stamp.encode(into: &writer)
     }
   }
 }

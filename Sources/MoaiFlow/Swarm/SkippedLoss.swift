@@ -91,7 +91,7 @@ package struct SkippedLoss: Sendable {
     fields.add("skipped", .bool(isSkipped))
     fields.add("problem", text: problem)
     if let payload { fields.add("bytes", integer: payload.count) }
-    if let entry { fields.add("reads_as", text: "\(entry.author): \(entry.command.summary)") }
+    if let entry { fields.add("reads_as", text: "\(entry.author): \(entry.summary)") }
     fields.add("checkpoints", .array(checkpoints.map { .int($0) }))
     return fields.json
   }

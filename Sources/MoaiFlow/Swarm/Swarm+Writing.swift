@@ -220,7 +220,7 @@ extension Swarm {
   package func settleDue(now: Int64) async throws(SwarmError) {
     // Subtract the clock lead. An early entry would be refused and then repeated a second later.
     let due = step { $0.settlements(at: now - $0.lead) }
-    let approvals = due.filter { machine.core.approval(by: $0.command, of: $0.author) != nil }
+    let approvals = due.filter { machine.core.approval(by: $0) != nil }
     let approvalIDs = Set(approvals.map(\.id))
     for case .failure(let error) in await submit(due.filter { !approvalIDs.contains($0.id) }) { throw error }
     for entry in approvals { _ = try await approve(entry) }

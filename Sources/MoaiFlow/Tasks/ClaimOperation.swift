@@ -80,9 +80,10 @@ struct ClaimOperation: LocalOperation {
       swarm.core.hasTask(for: agent, separatingFiles: separatesFiles, selecting: capability)
     {
       let (id, command) = (id.attempt(attempt), Command.task(command, swarm.epoch))
-      let entry = Entry(author: agent, via: request.via, id: id, requestHash: hash, command: command)
-      if let capability { return .append(entry.planned(as: .selectiveClaim(command, capability: capability))) }
-      return .append(entry.followingWorkerRules(if: separatesFiles))
+      let action: Entry.Action = capability.map { .selectiveClaim(command, capability: $0) } ?? .command(command)
+      let choices: Entry.Choices = separatesFiles || capability != nil ? .separatesFiles : []
+      return .append(
+        Entry(author: agent, via: request.via, id: id, requestHash: hash, action: action, choices: choices))
     }
     swarm.idle.add(agent, at: swarm.instant.monotonic)
     return .wait(

@@ -48,7 +48,7 @@ extension SwarmMachine {
   mutating func noteService() { (supervisedAt, writesFailSince, contact.owesResumption) = (instant, nil, false) }
 
   var resumption: Entry {
-    entry(.journal(.resumed(after: core.revision)), version: core.reservations.hasTimed ? 1 : 0)
+    entry(.journal(.resumed(after: core.revision)))
   }
 }
 

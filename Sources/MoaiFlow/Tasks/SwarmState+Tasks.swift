@@ -25,19 +25,21 @@ extension SwarmState {
       let known = tasks[task].flatMap { record in record.specification.approval.map { ($0, record.approval) } }
       let approval = try specification.approval.map { try $0 == known?.0 ? known?.1 : standing(of: $0) } ?? nil
       let outcome = try tasks.change(
-        task, to: specification, since: since, approval: approval, keepingPlace: entry.followsSessionRules, moment,
+        task, to: specification, since: since, approval: approval, keepingPlace: entry.rules.contains(.keepsReadyTime),
+        moment,
         &deadlines)
       return (.task(outcome), [])
     case .claim(let count, let lease):
       let (capabilities, capacity) = ability(of: entry.author)
+      let separatesFiles = entry.choices.contains(.separatesFiles)
       return (
         .task(
           tasks.claim(
             count, for: entry.author, as: Claimant(capabilities, selecting: entry.action.claimedCapability),
             capacity: capacity, lease: lease,
-            in: entry.followsSessionRules ? claimOrder : .original,
-            reserved: reservedByOthers(than: entry.author, separatingFiles: entry.followsWorkerRules),
-            separatingFiles: entry.followsWorkerRules,
+            in: entry.rules.contains(.agesTasksBySetting) ? claimOrder : .original,
+            reserved: reservedByOthers(than: entry.author, separatingFiles: separatesFiles),
+            separatingFiles: separatesFiles,
             moment, &deadlines)),
         []
       )
@@ -97,7 +99,8 @@ extension SwarmState {
     case .note(let task, let text):
       return (.task(try tasks.add(TaskNote(agent: entry.author, text: text, time: time), to: task, moment)), [])
     case .unassign(let task): return (.task(try tasks.unassign(task, by: entry.author, moment, &deadlines)), [])
-    case .prune(let time): return (.task(tasks.prune(endedBy: time, includingDead: entry.followsWorkerRules)), [])
+    case .prune(let time):
+      return (.task(tasks.prune(endedBy: time, includingDead: entry.choices.contains(.prunesDeadTasks))), [])
     case .write(let token, let writes):
       try requireHeld(token, by: entry.author)
       let (keys, changes) = try write(writes, in: &transaction, expired: expired)
@@ -202,7 +205,7 @@ extension SwarmState {
     // The hubs of a cluster do not all reconnect at the same moment.
     if entry.sentAt != nil, outage > Entry.delayLimit { outage = Deadlines.after(outage, Entry.outageMargin) }
     tasks.prolongLeases(by: outage, at: revision, &deadlines)
-    if entry.prolongsReservations || entry.sentAt != nil { reservations.prolong(by: outage, &deadlines) }
+    if entry.prolongsReservations { reservations.prolong(by: outage, &deadlines) }
   }
 
   /// Whether anything is held that ends unless it is renewed.

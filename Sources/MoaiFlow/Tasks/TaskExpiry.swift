@@ -72,7 +72,7 @@ struct TaskExpiry: Sendable {
 extension SwarmState {
   /// Removes old finished tasks after `entry` has completed or cancelled a task.
   mutating func expireTasks(after entry: Entry) {
-    if entry.followsWorkerRules {
+    if entry.rules.contains(.expiresTasksBySetting) {
       for _ in 0..<TaskExpiry.batchLimit {
         guard let task = tasks.expiry.nextExpired(under: settings.settings.limits.finishedTasks, at: time) else {
           break

@@ -108,7 +108,7 @@ extension TaskAllocator {
     let operation = SwarmOperation(
       id: id,
       local: {
-        CommandOperation(by: agent, via: via, id: $0, followsWorkerRules: includingDead) {
+        CommandOperation(by: agent, via: via, id: $0, choices: includingDead ? .prunesDeadTasks : []) {
           .task(.prune(endedBy: time), $0)
         } read: { outcome, _ -> Int? in
           if case .task(.pruned(let count)) = outcome.result { count } else { nil }

@@ -27,12 +27,16 @@ extension Entry {
     fields.add("command_id", text: id.description)
     switch action {
     case .copies(let command, _): fields.add("copies", command.json)
-    // Released programs read these as their released commands.
-    case .command, .write, .conflict, .settingsChange, .failedCheck, .failedBound, .questionPrune, .submission,
-      .approval, .selectiveClaim, .erasure,
-      .notificationClaim,
-      .agentSweep:
+    case .command(let command), .write(let command, _), .settingsChange(let command, _), .submission(let command, _),
+      .approval(let command, _), .selectiveClaim(let command, _):
       fields.add(command.facet.name, command.facet.json)
+    case .conflict(let conflict): fields.add("writes", .array(conflict.checks.map(\.json)))
+    case .erasure(let erasure): fields.add("journal", ["trim_to": .int(erasure.horizon)])
+    case .failedCheck(let key, _), .failedBound(let key, _, _):
+      fields.add("journal", ["failed_check": .string(key.name)])
+    case .questionPrune: fields.add("journal", ["prune_questions": true])
+    case .notificationClaim: fields.add("journal", ["claim_notification": true])
+    case .agentSweep: fields.add("journal", ["sweep_agents": true])
     }
     if case .write(_, let terms) = action, !terms.checks.isEmpty {
       fields.add("checks", .array(terms.checks.map(KeyRevision.form.json)))
@@ -51,11 +55,14 @@ extension Entry {
 
 extension Entry {
   /// The command in a few words. A copy's edit reads like any other write.
-  var summary: String {
+  package var summary: String {
     switch action {
     case .write(.replica(.delta(let delta)), _): delta.writes.map(\.summary).joined(separator: "; ")
-    case .command, .write, .conflict, .settingsChange, .submission, .approval, .selectiveClaim, .erasure:
+    case .command(let command), .write(let command, _), .settingsChange(let command, _), .submission(let command, _),
+      .approval(let command, _), .selectiveClaim(let command, _):
       command.summary
+    case .conflict(let conflict): StateCommand.write(conflict.checks).summary
+    case .erasure(let erasure): JournalCommand.trim(to: erasure.horizon).summary
     case .failedCheck(let key, _), .failedBound(let key, _, _): "check \(key)"
     case .questionPrune: "prune ended questions"
     case .copies(let command, _): command.summary
@@ -155,20 +162,18 @@ extension KeyWrite {
     ]
   }
 
-  /// `{state_key, ops or delete: true, value_of?, base?, if_revision?, crdt_type?, strategy?}`; `value_of` is the type
+  /// `{state_key, ops, patch or delete: true, value_of?, base?, if_revision?, crdt_type?, strategy?}`; `value_of` is the type
   /// of the whole value that the operations were computed from.
   var json: StateValue {
     var fields = WireFields()
     fields.add("state_key", .string(key.name))
-    switch change {
-    case .plain(.operations(let operations)): fields.add("ops", .array(operations.map(\.json)))
-    case .plain(.value(let type, let operations)):
+    switch content {
+    case .operations(let operations): fields.add("ops", .array(operations.map(\.json)))
+    case .value(let type, let operations):
       fields.add("value_of", text: type.rawValue)
       fields.add("ops", .array(operations.map(\.json)))
-    case .plain(.delete): fields.add("delete", true)
+    case .delete: fields.add("delete", true)
     case .patch(let write):
-      // Released programs expect operations in every write that is not a deletion.
-      fields.add("ops", .array([]))
       fields.add("patch", .array(write.patch.changes.map(DocumentChange.stepForm.json)))
       let combined = write.report.combined
       if !combined.isEmpty { fields.add("combined", .array(combined.map(CombinedChange.form.json))) }

@@ -26,12 +26,12 @@ extension StateChange.Content {
 
 extension KeyWrite {
   package var summary: String {
-    switch change {
+    switch content {
     case .patch(let write) where write.patch.isEmpty: "\(key): merge"
     case .patch(let write): "\(key): " + write.patch.changes.map(\.summary).joined(separator: ", ")
-    case .plain(.delete): "\(key): delete"
-    case .plain(.operations(let operations)): "\(key): " + operations.map(\.summary).joined(separator: ", ")
-    case .plain(.value(let type, let operations)):
+    case .delete: "\(key): delete"
+    case .operations(let operations): "\(key): " + operations.map(\.summary).joined(separator: ", ")
+    case .value(let type, let operations):
       "\(key): whole \(type.rawValue): " + operations.map(\.summary).joined(separator: ", ")
     }
   }

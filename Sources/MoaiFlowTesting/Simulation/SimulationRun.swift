@@ -106,7 +106,7 @@ package struct SimulationRun: Sendable {
       for stored in era.entries.dropFirst(Int(era.inherited)) {
         let entry = try? Entry(decoding: stored.payload)
         Swift.print(
-          "  entry \(era.epoch)-\(stored.revision): \(entry.map { "\($0.author) \($0.command)" } ?? "unreadable")")
+          "  entry \(era.epoch)-\(stored.revision): \(entry.map { "\($0.author) \($0.action)" } ?? "unreadable")")
       }
     }
   }

@@ -90,7 +90,7 @@ extension SkippedLoss {
     case (let payload?, nil): lines.append("its \(payload.count) bytes cannot be read")
     case (let payload?, let entry?):
       lines.append(
-        "its \(payload.count) bytes may be damaged, but decode as: \(entry.author): \(entry.command.summary)")
+        "its \(payload.count) bytes may be damaged, but decode as: \(entry.author): \(entry.summary)")
     }
     if !checkpoints.isEmpty {
       lines.append("checkpoints that are deleted with it: \(checkpoints.map(String.init).joined(separator: ", "))")

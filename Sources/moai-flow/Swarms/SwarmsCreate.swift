@@ -36,14 +36,8 @@ struct SwarmsCreate: SwarmCommand {
     case .hub(let hub): status = try await create(name, settings, on: hub)
     case .folder(let folder): status = try await create(name, settings, as: author, in: folder)
     }
-    if output.json { return try output.write(status.json(settings: Self.ofNewSwarm(settings))) }
+    if output.json { return try output.write(status.json(settings: settings ?? SwarmSettings())) }
     try Terminal.write("created \(name), epoch \(status.epoch)")
-  }
-
-  private static func ofNewSwarm(_ given: SwarmSettings?) -> SwarmSettings {
-    var settings = given ?? SwarmSettings()
-    if !settings.limits.choosesValueBytes { settings.limits.valueBytes = SwarmLimits.maximumValueBytes }
-    return settings
   }
 
   private func create(

@@ -25,19 +25,21 @@ struct CoreHarness {
   /// Appends and applies a command, as the swarm's writer does.
   @discardableResult
   mutating func apply(
-    _ command: Command, by agent: String, id: CommandID? = nil, hash: UInt64 = 0, version: UInt64? = nil,
-    cause: FailureCause? = nil, action: Entry.Action? = nil
+    _ command: Command, by agent: String, id: CommandID? = nil, hash: UInt64 = 0, rules: EntryRules = .current,
+    cause: FailureCause? = nil
+  ) -> Outcome {
+    apply(action: Entry.Action(command), by: agent, id: id, hash: hash, rules: rules, cause: cause)
+  }
+
+  @discardableResult
+  mutating func apply(
+    action: Entry.Action, by agent: String, id: CommandID? = nil, hash: UInt64 = 0, rules: EntryRules = .current,
+    choices: Entry.Choices = [], cause: FailureCause? = nil
   ) -> Outcome {
     ids += 1
     let (author, id) = (try! AgentID(author: agent), id ?? CommandID(high: 0, low: ids))
-    var entry =
-      if let version {
-        Entry(author: author, id: id, requestHash: hash, command: command, version: version)
-      } else {
-        Entry(author: author, id: id, requestHash: hash, command: command)
-      }
-    entry.failureCause = cause
-    if let action { entry = entry.planned(as: action) }
+    var entry = Entry(author: author, id: id, requestHash: hash, action: action, choices: choices)
+    (entry.rules, entry.failureCause) = (rules, cause)
     let stored = JournalEntry(revision: core.revision + 1, appendedAt: now, payload: entry.encoded())
     journal.append(stored)
     let applied = try! core.apply(stored)

@@ -42,11 +42,11 @@ import Testing
     #expect(try apply(verdict, sent: 1_600, appended: 1_700).result == .agent(.failed))
   }
 
-  @Test("the stored form of the send time stays the same")
-  func storedForm() {
-    var entry = Entry(author: ann, id: CommandID(high: 0, low: 0), requestHash: 0, command: .journal(.tick))
-    let plain = entry.encoded()
-    entry.sentAt = 1
-    #expect(entry.encoded() == [4, 2] + plain)
+  @Test("the send time is read from an entry of an old version")
+  func oldForm() throws {
+    let tick: [UInt8] = [0, 3] + "ann".utf8 + [UInt8](repeating: 0, count: 25)
+    var command = ByteWriter()
+    Command.journal(.tick).encode(into: &command)
+    #expect(try Entry(decoding: [4, 2] + tick + command.bytes).sentAt == 1)
   }
 }

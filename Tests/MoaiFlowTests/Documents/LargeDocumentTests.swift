@@ -7,11 +7,11 @@ import Testing
 @Suite struct LargeDocumentTests {
   private static let large = StateValue(String(repeating: "x", count: 600_000))
 
-  /// A swarm whose first entry has no mark, as release 0.5.0 wrote it.
-  private func releasedSwarm(first: Command = .journal(.tick)) async throws -> SwarmBench {
+  /// A swarm whose first entry has none of the rules for large values.
+  private func smallSwarm(first: Command = .journal(.tick)) async throws -> SwarmBench {
     let bench = try await SwarmBench()
-    let entry = Entry(
-      author: .journal, via: nil, id: CommandID(high: 1, low: 1), requestHash: 0, command: first, version: 0)
+    var entry = Entry(author: .journal, id: CommandID(high: 1, low: 1), requestHash: 0, command: first)
+    entry.rules = []
     _ = try await bench.memory.open(.default).append([entry.encoded()])
     return bench
   }
@@ -30,11 +30,14 @@ import Testing
     #expect(try await limit(of: reopened) == 8 << 20)
     try await reopened.replaceSettings(SwarmSettings(limits: SwarmLimits(valueBytes: 512 << 10)))
     #expect(try await limit(of: reopened) == 512 << 10)
+    try await reopened.replaceSettings(SwarmSettings())
+    #expect(try await limit(of: reopened) == 512 << 10)
+    #expect(SwarmLimits().valueBytes == 8 << 20)
   }
 
   @Test("§2.1 an existing swarm keeps its limit until it opts in")
   func existingSwarm() async throws {
-    let bench = try await releasedSwarm()
+    let bench = try await smallSwarm()
     try await bench.open { $0.checkpointEntries = 1 }.close()
     let swarm = try await bench.open()
     let ann = try await swarm.join(as: "ann").state
@@ -47,7 +50,7 @@ import Testing
   @Test("§2.1 a limit that release 0.5.0 refused stays refused in a replay")
   func refusedLimit() async throws {
     let settings = SwarmSettings(limits: SwarmLimits(valueBytes: 1 << 20))
-    let bench = try await releasedSwarm(first: .settings(.replace(settings)))
+    let bench = try await smallSwarm(first: .settings(.replace(settings)))
     #expect(try await limit(of: bench.open()) == 512 << 10)
   }
 

@@ -22,21 +22,18 @@ import Testing
     #expect(history.changes.map(\.combined) == [[blend], [], []])
   }
 
-  @Test("§3.12 only an entry with a guess or a rule for texts has version 8")
-  func entryVersion() throws {
+  @Test("§3.12 an entry keeps its guesses and its rules for texts")
+  func storedGuesses() throws {
     var patch = PatchWrite(type: .register, patch: DocumentPatch(from: "a", to: "b"))
-    func entry(_ command: Command) throws -> Entry {
+    patch.report.combined = [blend]
+    var commands: [Command] = [.state(.write([KeyWrite(key: try StateKey("doc"), patch, at: 1)]))]
+    for rule in [MergeRule.sum, .lines, .format(.yaml, lines: true)] {
+      let policy = KeyPolicy(pattern: GlobPattern("doc"), merge: try MergeRules(["": rule]))
+      commands.append(.settings(.replace(SwarmSettings(policies: [policy]))))
+    }
+    for command in commands {
       let entry = Entry(author: try AgentID("ann"), id: CommandID(high: 0, low: 0), requestHash: 0, command: command)
       #expect(try Entry(decoding: entry.encoded()) == entry)
-      return entry
-    }
-    #expect(try entry(.state(.write([KeyWrite(key: StateKey("doc"), patch, at: 1)]))).version == 6)
-    patch.report.combined = [blend]
-    #expect(try entry(.state(.write([KeyWrite(key: StateKey("doc"), patch, at: 1)]))).version == 8)
-    for (rule, version) in [(MergeRule.sum, 7), (.lines, 8), (.format(.yaml, lines: true), 8)] as [(MergeRule, UInt64)]
-    {
-      let policy = KeyPolicy(pattern: GlobPattern("doc"), merge: try MergeRules(["": rule]))
-      #expect(try entry(.settings(.replace(SwarmSettings(policies: [policy])))).version == version)
     }
   }
 

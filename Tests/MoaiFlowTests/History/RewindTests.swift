@@ -288,8 +288,7 @@ import Testing
     try await alice.state.set("y", to: 1)
     try await alice.state.delete("x")
     let trim = Entry(
-      author: .journal, id: CommandID(high: 1, low: 1), requestHash: 0, command: .journal(.trim(to: 3)),
-      version: HorizonRelease.deletions.rawValue)
+      author: .journal, id: CommandID(high: 1, low: 1), requestHash: 0, command: .journal(.trim(to: 3)))
     guard case .journal = try await swarm.submit(trim).get().outcome.result else { return #expect(Bool(false)) }
     let report = try await swarm.state.rehearse(RewindRequest(.revision(.revision(4))))
     #expect(report.changes.isEmpty && report.unchanged.map(\.description) == ["x"])

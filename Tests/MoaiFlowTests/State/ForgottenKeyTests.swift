@@ -110,14 +110,13 @@ struct ForgottenKeyTests {
     #expect(harness.replayed().fingerprint == harness.core.fingerprint)
   }
 
-  @Test("§4.10 entries of before there was the rule keep deleted keys at every replay; the next trim takes them")
-  func entriesOfEarlierVersions() throws {
+  @Test("§4.10 a trim without the rule keeps deleted keys, and the next trim with it removes them")
+  func trimWithoutRule() throws {
     var core = SwarmState(epoch: Epoch(1))
-    func apply(_ command: Command, release: HorizonRelease = .nothing) throws {
-      let entry = Entry(
-        author: .journal, id: CommandID(high: 0, low: UInt64(core.revision)), requestHash: 0, command: command,
-        version: release.rawValue)
-      #expect(entry.encoded().first == UInt8(release.rawValue))
+    func apply(_ command: Command, rules: EntryRules = []) throws {
+      var entry = Entry(
+        author: .journal, id: CommandID(high: 0, low: UInt64(core.revision)), requestHash: 0, command: command)
+      entry.rules = rules
       _ = try core.apply(JournalEntry(revision: core.revision + 1, appendedAt: 1, payload: entry.encoded()))
     }
     let key = try StateKey("k")
@@ -127,26 +126,9 @@ struct ForgottenKeyTests {
     #expect(core.state.keys.slot(of: key) != nil)
     core = try loaded(core)
     #expect(core.remembers(key))
-    try apply(.journal(.trim(to: 2)), release: .deletions)
+    try apply(.journal(.trim(to: 2)), rules: .current)
     #expect(core.state.keys.count == 0)
     #expect(core.horizon == Horizon(revision: 2, movedAt: 3))
-  }
-
-  @Test("only entries that move the horizon let go of something")
-  func versionsOfEntries() throws {
-    for release in [HorizonRelease.nothing, .deletions, .answers] {
-      let entry = Entry(
-        author: .journal, id: CommandID(high: 1, low: 2), requestHash: 3, command: .journal(.trim(to: 4)),
-        version: release.rawValue)
-      #expect(try Entry(decoding: entry.encoded()) == entry)
-    }
-    var bytes = Entry(author: .journal, id: CommandID(high: 1, low: 2), requestHash: 3, command: .journal(.tick))
-      .encoded()
-    #expect(bytes[0] == 0)
-    bytes[0] = 1
-    #expect(throws: DecodingFailure.self) { try Entry(decoding: bytes) }
-    bytes[0] = 3
-    #expect(throws: DecodingFailure.self) { try Entry(decoding: bytes) }
   }
 
   @Test("§4.6 §4.10 a replica's record no longer names a counter that is gone")

@@ -24,7 +24,7 @@ import Testing
       .state(.write([KeyWrite(key: key, content: .operations((100..<200).map { .add(.int($0)) }))])), by: "a")
     harness.apply(.settings(.replace(SwarmSettings(limits: SwarmLimits(valueBytes: 100)))), by: "operator")
     let outcome = harness.apply(
-      .state(.write([KeyWrite(key: key, content: .operations([.remove(100)]))])), by: "a", version: 0)
+      .state(.write([KeyWrite(key: key, content: .operations([.remove(100)]))])), by: "a", rules: [])
     #expect(outcome.result == .refused(.state(.valueTooLarge(key, limit: 100))))
   }
 }

@@ -19,7 +19,7 @@ import Testing
       let entry = try Entry(decoding: step.entry.payload)
       let applied = second.apply(
         entry, revision: step.entry.revision, appendedAt: step.entry.appendedAt, payloadHash: 0)
-      let place: Comment = "entry \(step.entry.revision), \(entry.command)"
+      let place: Comment = "entry \(step.entry.revision), \(entry.action)"
       #expect(text(applied.outcome.json) == text(step.outcome.json), place)
       #expect(
         applied.changes.map { text($0.json(as: .delta)) } == step.changes.map { text($0.json(as: .delta)) }, place)

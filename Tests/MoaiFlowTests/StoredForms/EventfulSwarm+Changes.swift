@@ -39,7 +39,7 @@ extension EventfulSwarm {
     )
     let answer = Command.question(.answer(question, "yes"), epoch)
     let stale = ApprovalPlan(change: change.hash, author: ann, premises: [], result: .refused(reason: "stale"))
-    apply(answer, by: "pat", action: .approval(answer, stale))
+    apply(action: .approval(answer, stale), by: "pat")
   }
 }
 

@@ -130,7 +130,7 @@ extension EventfulSwarm {
     assigned.agent = session
     let task = TaskID(epoch: epoch, revision: next)
     // The current version would number all tasks, and so change the records that release 80292beb wrote.
-    apply(.task(.create(assigned), epoch), version: 0)
+    apply(.task(.create(assigned), epoch))
     assigned.priority = .critical
     apply(.task(.change(task, assigned, since: task.revision), epoch))
     apply(.agent(.fail(session, incarnation: incarnation, lastSign: nil)), by: "journal")
@@ -279,7 +279,7 @@ extension EventfulSwarm {
     apply(.journal(.resumed(after: 1)), by: "journal")
     apply(.journal(.tick), by: "journal", after: 120_000)
     apply(.journal(.trim(to: 12)), by: "journal")
-    apply(.journal(.trim(to: 20)), by: "journal", version: HorizonRelease.answers.rawValue)
+    apply(.journal(.trim(to: 20)), by: "journal", choices: .prunesResponses)
     apply(.journal(.trim(to: 1 << 40)), by: "journal")
     try write("after/all", .operations([.increment(1)]))
   }

@@ -15,8 +15,6 @@ struct EventfulSwarm {
 
   private(set) var steps: [Step] = []
   var harness = CoreHarness()
-  /// The lines of `stored-forms.txt` that release 80292beb wrote must not change.
-  var writesReleasedVersions = true
   let ann = try! AgentID("ann")
   let ben = try! AgentID("ben")
 
@@ -33,19 +31,16 @@ struct EventfulSwarm {
     try reservations()
     try plansAndQuestions()
     try earlyRemovals()
-    writesReleasedVersions = false
     try sessionRules()
   }
 
   /// A swarm without entries, for the initializers in other files.
   init(harness: CoreHarness) {
     self.harness = harness
-    writesReleasedVersions = false
   }
 
   /// A second, small swarm with task numbers, notes, vote options and failure reports.
   init(numberingTasks: Void) throws {
-    writesReleasedVersions = false
     let incarnation = next
     for agent in [ann, ben] { apply(.agent(.register(agent, AgentProfile.Change())), by: agent.description) }
     var named = TaskSpecification(payload: "parser")
@@ -56,7 +51,7 @@ struct EventfulSwarm {
       .note(task, text: "half done"), .unassign(task), .cancel(other), .prune(endedBy: 1 << 50),
       .take(task, leaseMilliseconds: 60_000),
     ]
-    for command in commands { apply(.task(command, epoch), version: command == .cancel(other) ? 0 : nil) }
+    for command in commands { apply(.task(command, epoch)) }
     apply(
       .reservation(.conflict(.init(what: "src/a", agent: ann, purpose: "parser", since: 1, until: 2)), epoch), by: "ben"
     )
@@ -68,9 +63,8 @@ struct EventfulSwarm {
     apply(.agent(.fail(ann, incarnation: incarnation, lastSign: nil)), by: "journal", cause: .disconnected)
   }
 
-  /// A third swarm with the entries of version 5.
+  /// A third swarm with task retention, an author's choices and scopes.
   init(workerRules: Void) throws {
-    writesReleasedVersions = false
     var settings = SwarmSettings()
     settings.limits.finishedTasks = TaskRetention(count: 1, milliseconds: 5, bytes: 9_000)
     apply(.settings(.replace(settings)), by: "operator")
@@ -81,13 +75,13 @@ struct EventfulSwarm {
     for _ in tasks { apply(.task(.create(traced), epoch)) }
     for task in tasks.prefix(2) {
       let token = LeaseToken(task: task, epoch: epoch, revision: next)
-      apply(.task(.claim(count: 3, leaseMilliseconds: 60_000), epoch), version: Entry.workerRulesVersion)
+      apply(.task(.claim(count: 3, leaseMilliseconds: 60_000), epoch), choices: .separatesFiles)
       let failure = TaskCommand.fail(token, reason: "broken", retry: false, afterMilliseconds: 0)
       apply(.task(task == tasks[0] ? .complete(token, result: 1, writes: [], messages: []) : failure, epoch))
     }
     let cutoff = harness.now
     apply(.task(.cancel(tasks[2]), epoch))
-    apply(.task(.prune(endedBy: cutoff), epoch), version: Entry.workerRulesVersion)
+    apply(.task(.prune(endedBy: cutoff), epoch), choices: .prunesDeadTasks)
     var request = ReservationRequest(names: ["deploy"], milliseconds: 60_000)
     for scope in ["first", "second"] {
       request.scope = [scope]
@@ -95,9 +89,8 @@ struct EventfulSwarm {
     }
   }
 
-  /// A fourth swarm with the entries of version 6: each kind of patch, two kept writes and a settlement.
+  /// A fourth swarm with each kind of patch, two kept writes and a settlement.
   init(documents: Void) throws {
-    writesReleasedVersions = false
     let key = try StateKey("doc")
     let first: StateValue = ["list": [1, 2], "text": "a\nb\n", "deep": ["gone": true]]
     let second: StateValue = ["list": [1, 3, 2], "text": "a\nB\n", "deep": [:]]
@@ -117,9 +110,8 @@ struct EventfulSwarm {
     write(merged, at: 1)
   }
 
-  /// A fifth swarm with the entries of version 7: each command about copies, their edits, and lost edits.
+  /// A fifth swarm with each command about copies, their edits, and lost edits.
   init(copies: Void) throws {
-    writesReleasedVersions = false
     let key = try StateKey("map")
     let ids = [ReplicaID(0xC1), ReplicaID(0xC2), ReplicaID(0xC3)]
     func append(_ command: CopyCommand, _ edit: WriteTerms? = nil) {
@@ -140,7 +132,7 @@ struct EventfulSwarm {
       apply(.replica(.delta(delta)), terms: stamp(copy, 1))
     }
     let removal = KeyWrite(key: key, content: .operations([.removeField("f")]), base: 1)
-    apply(.state(.write([removal])), by: "ben", version: Entry.copyRulesVersion)
+    apply(.state(.write([removal])), by: "ben")
     let patch = PatchWrite(type: .map, patch: DocumentPatch(from: ["f": 1], to: ["f": 2]))
     apply(.state(.write([KeyWrite(key: key, patch, at: 4)])), terms: stamp(0, 2))
     append(.reject(.copy(.invalidEdit(key, "too deep"))), stamp(0, 3))
@@ -150,7 +142,6 @@ struct EventfulSwarm {
 
   /// A sixth swarm with the combinations of a command and its terms that the others lack.
   init(combinations: Void) throws {
-    writesReleasedVersions = false
     let key = try StateKey("doc")
     let copy = ReplicaID(0xC1)
     var count: Int64 = 0
@@ -190,8 +181,11 @@ struct EventfulSwarm {
     apply(.task(.write(token, patch()), epoch), terms: WriteTerms(settles: leased))
     let completion = TaskCommand.complete(token, result: 1, writes: patch(), messages: [])
     apply(.task(completion, epoch), terms: WriteTerms(verdicts: verdicts))
-    apply(.journal(.tick), by: "operator")
-    apply(.journal(.tick), by: "journal", version: Entry.copyRulesVersion)
+    apply(action: .notificationClaim, by: "operator")
+    apply(action: .agentSweep, by: "journal")
+    let fingerprint = core.settings.settings.fingerprint
+    apply(action: .settingsChange(.settings(.replace(SwarmSettings())), replacing: fingerprint), by: "operator")
+    apply(action: .copies(.suspend([copy], stream: 5), nil))
   }
 
   /// The revision of the next entry.
@@ -199,19 +193,20 @@ struct EventfulSwarm {
   var epoch: Epoch { harness.core.epoch }
 
   @discardableResult
-  mutating func apply(action: Entry.Action) -> Outcome { apply(action.releasedCommand, action: action) }
+  mutating func apply(
+    _ command: Command, by agent: String = "ann", after wait: Int64 = 10, choices: Entry.Choices = [],
+    cause: FailureCause? = nil, terms: WriteTerms = WriteTerms()
+  ) -> Outcome {
+    apply(action: Entry.Action(command, terms: terms), by: agent, after: wait, choices: choices, cause: cause)
+  }
 
   @discardableResult
   mutating func apply(
-    _ command: Command, by agent: String = "ann", after wait: Int64 = 10, version: UInt64? = nil,
-    cause: FailureCause? = nil, terms: WriteTerms? = nil, action: Entry.Action? = nil
+    action: Entry.Action, by agent: String = "ann", after wait: Int64 = 10, choices: Entry.Choices = [],
+    cause: FailureCause? = nil
   ) -> Outcome {
     harness.now += wait
-    let isNew = Entry(author: ann, id: CommandID(high: 0, low: 0), requestHash: 0, command: command).followsSessionRules
-    let version = writesReleasedVersions && isNew ? version ?? (command.removesAhead ? 1 : 0) : version
-    let outcome = harness.apply(
-      command, by: agent, hash: UInt64(next), version: version, cause: cause,
-      action: action ?? terms.map { Entry.Action(command, terms: $0) })
+    let outcome = harness.apply(action: action, by: agent, hash: UInt64(next), choices: choices, cause: cause)
     steps.append(
       Step(
         entry: harness.journal.last!, outcome: outcome, changes: harness.changes.last!, chain: harness.core.chain))

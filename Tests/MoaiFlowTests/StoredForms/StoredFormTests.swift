@@ -1,5 +1,6 @@
 import Foundation
 import MoaiCRDT
+import MoaiFlowTesting
 import Testing
 
 @testable import MoaiFlow
@@ -8,7 +9,10 @@ import Testing
 /// Folders, exports and clients hold what the core has written. `stored-forms.txt` has every form of it, and what a
 /// refactoring must not change.
 @Suite("stored forms") struct StoredFormTests {
-  private static let file = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "stored-forms.txt")
+  private static func stored(_ name: String) throws -> [String] {
+    let file = URL(filePath: #filePath).deletingLastPathComponent().appending(path: name)
+    return try String(contentsOf: file, encoding: .utf8).split(separator: "\n").map(String.init)
+  }
 
   private static func hex(_ bytes: some Sequence<UInt8>) -> String {
     bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
@@ -37,18 +41,22 @@ import Testing
     }
   }
 
-  private static func lines(of swarm: EventfulSwarm) throws -> [String] {
+  private static func lines(of swarm: EventfulSwarm) throws -> [String] { try lines(of: swarm.harness.journal) }
+
+  private static func lines(of journal: [JournalEntry]) throws -> [String] {
+    var core = CoreHarness().core
     var lines: [String] = []
-    for step in swarm.steps {
-      let entry = try Entry(decoding: step.entry.payload)
-      let json = entry.json(revision: step.entry.revision, appendedAt: step.entry.appendedAt, outcome: step.outcome)
-      lines.append("entry \(step.entry.revision) \(hex(step.entry.payload))")
+    for stored in journal {
+      let applied = try core.apply(stored)
+      let json = try Entry(decoding: stored.payload)
+        .json(revision: stored.revision, appendedAt: stored.appendedAt, outcome: applied.outcome)
+      lines.append("entry \(stored.revision) \(hex(stored.payload))")
       lines.append("  says \(text(json))")
-      lines.append("  outcome \(hex(bytes(of: step.outcome)))")
-      lines += step.changes.map { "  change \(text($0.json(as: .delta)))" }
-      lines.append("  chain \(String(step.chain, radix: 16))")
+      lines.append("  outcome \(hex(bytes(of: applied.outcome)))")
+      lines += applied.changes.map { "  change \(text($0.json(as: .delta)))" }
+      lines.append("  chain \(String(core.chain, radix: 16))")
     }
-    let checkpoint = swarm.core.wholeCheckpoint()
+    let checkpoint = core.wholeCheckpoint()
     lines.append("checkpoint \(hex(checkpoint.header))")
     lines += checkpoint.upserted.sorted { $0.position.precedes($1.position) }
       .map { "  record \($0.position.table) \(hex($0.position.id)) \(hex($0.bytes))" }
@@ -70,9 +78,79 @@ import Testing
       + Self.lines(of: EventfulSwarm(changes: ())) + Self.lines(of: EventfulSwarm(erasures: ()))
       + Self.lines(of: EventfulSwarm(selectiveClaims: ())) + Self.lines(of: EventfulSwarm(ghosts: ()))
       + Self.lines(of: EventfulSwarm(followers: ())) + Self.lines(of: EventfulSwarm(taskQuestions: ()))
-    let stored = try String(contentsOf: Self.file, encoding: .utf8).split(separator: "\n").map(String.init)
+    try expect(now, in: "stored-forms.txt")
+  }
+
+  /// The journals of `old-versions.txt`, which earlier releases wrote.
+  private static func oldJournals() throws -> [[JournalEntry]] {
+    let lines = try stored("old-versions.txt")
+    var journals: [[JournalEntry]] = []
+    for (line, says) in zip(lines, lines.dropFirst()) where line.hasPrefix("entry ") {
+      let digits = Array(line.split(separator: " ")[2])
+      let payload = try stride(from: 0, to: digits.count, by: 2).map {
+        try #require(UInt8(String(digits[$0...$0 + 1]), radix: 16))
+      }
+      let json = try JSONParser().parse(String(says.dropFirst("  says ".count)))
+      let revision = try #require(json["revision"]?.intValue)
+      let time = try Timestamp(rfc3339: #require(json["appended_at"]?.stringValue))
+      if revision == 1 { journals.append([]) }
+      journals[journals.count - 1].append(
+        JournalEntry(revision: revision, appendedAt: time.milliseconds, payload: payload))
+    }
+    return journals
+  }
+
+  @Test("§10.1 entries of old versions replay to the outcomes, hashes and checkpoints that they always had")
+  func oldVersions() throws {
+    try expect(Self.oldJournals().flatMap(Self.lines), in: "old-versions.txt")
+  }
+
+  @Test("the current version can express every old entry")
+  func oldEntriesInCurrentVersion() throws {
+    for stored in try Self.oldJournals().joined() {
+      let entry = try Entry(decoding: stored.payload)
+      #expect(entry.encoded().first == 16)
+      #expect(try Entry(decoding: entry.encoded()) == entry)
+    }
+  }
+
+  @Test("a damaged old entry is refused, or applies without a crash")
+  func damagedOldEntries() throws {
+    var random = SplitMix64(seed: 16)
+    var refused = 0
+    for journal in try Self.oldJournals() {
+      var core = CoreHarness().core
+      for stored in journal {
+        for _ in 0..<20 {
+          var (damaged, copy) = (stored.payload, core)
+          damaged[random.below(2) == 0 ? 0 : random.below(damaged.count)] ^= 1 << random.below(8)
+          guard let entry = try? Entry(decoding: damaged) else {
+            refused += 1
+            continue
+          }
+          _ = copy.apply(entry, revision: stored.revision, appendedAt: stored.appendedAt, payloadHash: 0)
+        }
+        _ = try core.apply(stored)
+      }
+    }
+    #expect(refused > 0)
+  }
+
+  @Test("an entry with a higher version or an unknown rule counts as written by a newer program")
+  func newerEntries() throws {
+    var entry = Entry(author: .journal, id: CommandID(high: 0, low: 1), requestHash: 0, command: .journal(.tick))
+    let newerVersion = [17] + entry.encoded().dropFirst()
+    entry.rules.insert(EntryRules(rawValue: 1 << 60))
+    for bytes in [newerVersion, entry.encoded()] {
+      let failure = #expect(throws: DecodingFailure.self) { try Entry(decoding: bytes) }
+      #expect({ if case .unknownVersion = failure?.reason { true } else { false } }())
+    }
+  }
+
+  private func expect(_ now: [String], in file: String) throws {
+    let stored = try Self.stored(file)
     guard now != stored else { return }
-    let written = FileManager.default.temporaryDirectory.appending(path: "stored-forms-\(UUID().uuidString).txt")
+    let written = FileManager.default.temporaryDirectory.appending(path: "\(UUID().uuidString)-\(file)")
     try (now.joined(separator: "\n") + "\n").write(to: written, atomically: true, encoding: .utf8)
     let place = zip(now, stored).enumerated().first { $1.0 != $1.1 }?.offset ?? min(now.count, stored.count)
     Issue.record(
@@ -88,9 +166,9 @@ import Testing
   @Test("every kind of command and outcome has a line")
   func nothingIsLeftOut() throws {
     let swarm = try EventfulSwarm()
-    let commands = try swarm.steps.map { step in
+    let commands = try swarm.steps.compactMap { try Entry(decoding: $0.entry.payload).command }.map { command in
       var writer = ByteWriter()
-      try Entry(decoding: step.entry.payload).command.encode(into: &writer)
+      command.encode(into: &writer)
       return writer.bytes[0]
     }
     #expect(Set(commands) == Self.tags("command", after: []) { reader in _ = try Command(from: &reader) })

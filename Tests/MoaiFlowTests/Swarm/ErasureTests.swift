@@ -109,7 +109,8 @@ import Testing
   func earlierTrim() async throws {
     let bench = try await bench()
     let swarm = try await bench.open()
-    let entry = await swarm.machine.entry(.journal(.trim(to: 3)), version: HorizonRelease.answers.rawValue)
+    var entry = await swarm.machine.entry(.journal(.trim(to: 3)))
+    entry.choices = .prunesResponses
     _ = try await swarm.submit(entry).get()
     try await bench.journal.trim(to: 3)
     try await swarm.close()

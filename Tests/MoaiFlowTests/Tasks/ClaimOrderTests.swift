@@ -22,10 +22,10 @@ import Testing
   }
 
   /// Claims all tasks one by one, and checks that a replay agrees.
-  private mutating func claimAll(version: UInt64? = nil) -> [StateValue] {
+  private mutating func claimAll(rules: EntryRules = .current) -> [StateValue] {
     var claimed: [StateValue] = []
     for _ in harness.core.tasks.tasks {
-      harness.apply(.task(.claim(count: 1, leaseMilliseconds: 60_000), harness.core.epoch), by: "ann", version: version)
+      harness.apply(.task(.claim(count: 1, leaseMilliseconds: 60_000), harness.core.epoch), by: "ann", rules: rules)
       let revision = harness.core.revision
       claimed += harness.core.tasks.tasks.values.filter { $0.lease?.revision == revision }.map(\.specification.payload)
     }
@@ -48,21 +48,21 @@ import Testing
     #expect(claimAll() == ["critical", "medium", "late critical", "old background"])
   }
 
-  @Test("§9.2 a claim of a released version ages tasks by one level a minute")
-  mutating func releasedClaims() {
+  @Test("§9.2 a claim without the rule for aging ages tasks by one level a minute")
+  mutating func claimsWithoutRule() {
     addMixedTasks()
-    #expect(claimAll(version: 0) == ["critical", "medium", "old background", "late critical"])
+    #expect(claimAll(rules: []) == ["critical", "medium", "old background", "late critical"])
   }
 
   @Test(
-    "§9.14 an edited task keeps its place, except in entries of a released version",
-    arguments: [0, Entry.sessionRulesVersion])
-  mutating func editing(version: UInt64) {
+    "§9.14 an edited task keeps its place, if the entry has that rule",
+    arguments: [[], EntryRules.current])
+  mutating func editing(rules: EntryRules) {
     let first = add("first", .medium)
     add("second", .medium, after: 1_000)
     harness.now += 1_000
     let edit = TaskCommand.change(first, TaskSpecification(payload: "edited"), since: first.revision)
-    harness.apply(.task(edit, harness.core.epoch), by: "boss", version: version)
-    #expect(claimAll() == (version == 0 ? ["second", "edited"] : ["edited", "second"]))
+    harness.apply(.task(edit, harness.core.epoch), by: "boss", rules: rules)
+    #expect(claimAll() == (rules.isEmpty ? ["second", "edited"] : ["edited", "second"]))
   }
 }

@@ -78,17 +78,17 @@ import Testing
     #expect(try await hub.reservations.list().reservations.isEmpty)
   }
 
-  @Test("§9.5 §10.1 reservations end where the entry that resumed is of before there was a rule for them")
+  @Test("§9.5 §10.1 a resumption extends reservations only if its entry has that rule")
   func earlierResumption() throws {
-    for version: UInt64 in [0, 1] {
+    for rules: EntryRules in [[], .current] {
       var harness = CoreHarness()
       let start = harness.now
       let request = ReservationRequest(files: [try FilePattern("a.py")], milliseconds: 3_000)
       harness.apply(.reservation(.reserve(request), harness.core.epoch), by: "alice")
       harness.now += 60_000
-      harness.apply(.journal(.resumed(after: 1)), by: "journal", version: version)
+      harness.apply(.journal(.resumed(after: 1)), by: "journal", rules: rules)
       let ends = harness.core.reservations.records.values.map { $0.expiresAt.map { $0 - start } }
-      #expect(ends == (version == 0 ? [] : [63_000]))
+      #expect(ends == (rules.isEmpty ? [] : [63_000]))
       #expect(harness.replayed().fingerprint == harness.core.fingerprint)
     }
   }

@@ -89,22 +89,23 @@ import Testing
     }
   }
 
-  @Test("§9.19 entries of earlier releases keep the fixed limit", arguments: [0, Entry.workerRulesVersion])
-  func earlierEntries(version: UInt64) throws {
+  @Test("§9.19 entries without the rule keep the fixed limit", arguments: [[], EntryRules.current])
+  func fixedLimit(rules: EntryRules) throws {
     var limits = TableLimits()
     limits.endedTasks = 1
     var state = SwarmState(epoch: Epoch(7), limits: limits)
-    func apply(_ command: TaskCommand, version: UInt64) {
-      let entry = Entry(
+    func apply(_ command: TaskCommand) {
+      var entry = Entry(
         author: .operator, id: CommandID(high: 0, low: UInt64(state.revision)), requestHash: 0,
-        command: .task(command, Epoch(7)), version: version)
+        command: .task(command, Epoch(7)))
+      entry.rules = rules
       _ = state.apply(entry, revision: state.revision + 1, appendedAt: 0, payloadHash: 0)
     }
     for _ in 1...3 {
-      apply(.create(TaskSpecification(payload: 1)), version: 0)
-      apply(.cancel(TaskID(epoch: Epoch(7), revision: state.revision)), version: version)
+      apply(.create(TaskSpecification(payload: 1)))
+      apply(.cancel(TaskID(epoch: Epoch(7), revision: state.revision)))
     }
-    #expect(state.tasks.recordCount == (version == 0 ? 1 : 3))
+    #expect(state.tasks.recordCount == (rules.isEmpty ? 1 : 3))
   }
 
   @Test("§9.16 a prune removes dead tasks on request, unless they block a task")

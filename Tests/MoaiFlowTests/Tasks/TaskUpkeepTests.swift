@@ -54,11 +54,12 @@ import Testing
   @Test("§9.15 the tasks of an earlier release get numbers with the next task")
   func earlierTasks() throws {
     var state = SwarmState(epoch: Epoch(7))
-    for (revision, version) in [(1, 0), (2, 0), (3, Entry.sessionRulesVersion)] as [(Revision, UInt64)] {
+    for (revision, rules) in [(1, []), (2, []), (3, .current)] as [(Revision, EntryRules)] {
       #expect(state.tasks.counter.last == 0)
-      let entry = Entry(
+      var entry = Entry(
         author: kim.agent, id: CommandID(high: 0, low: UInt64(revision)), requestHash: 0,
-        command: .task(.create(TaskSpecification(payload: 1)), Epoch(7)), version: version)
+        command: .task(.create(TaskSpecification(payload: 1)), Epoch(7)))
+      entry.rules = rules
       _ = state.apply(entry, revision: revision, appendedAt: 0, payloadHash: 0)
     }
     #expect(state.tasks.order.map { state.tasks[$0]?.number } == [1, 2, 3])

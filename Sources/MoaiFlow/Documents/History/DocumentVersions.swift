@@ -27,11 +27,11 @@ struct DocumentLink: Sendable {
 extension DocumentLink {
   /// - Parameter writes: the entry's writes of the key.
   init(_ writes: [KeyWrite], by author: AgentID, at revision: Revision) {
-    switch writes.first?.change {
+    switch writes.first?.content {
     case nil: self.init(revision: revision, author: author, change: .none, previous: 0)
     case .patch(let write)?:
       self.init(revision: revision, author: author, change: .patch(write), previous: writes[0].condition ?? 0)
-    case .plain?:
+    case .operations?, .value?, .delete?:
       let operations = writes.flatMap(\.operations).filter { $0.type == .map }
       let change = Change.plain(
         operations, base: writes[0].base ?? writes[0].condition,

@@ -69,14 +69,14 @@ extension SwarmState {
 extension KeyWrite {
   /// Whether this document write sent a whole value that differs from the stored result.
   fileprivate var sentOtherValue: Bool {
-    guard case .patch(let write) = change, let sent = write.sent else { return false }
+    guard case .patch(let write) = content, let sent = write.sent else { return false }
     return sent.scope == nil && sent.recipe != nil
   }
 
   /// Whether the author of a write that changed nothing knows the whole value. Counters and sets are never documents.
   fileprivate func provesSight(of type: CRDTType, at keyRevision: Revision) -> Bool {
-    switch change {
-    case .plain: type != .map || base ?? condition ?? 0 >= keyRevision
+    switch content {
+    case .operations, .value, .delete: type != .map || base ?? condition ?? 0 >= keyRevision
     case .patch(let write): write.sentStoredValue
     }
   }

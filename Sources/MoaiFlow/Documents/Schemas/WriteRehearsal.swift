@@ -106,8 +106,7 @@ struct WriteRehearsal: Sendable {
     var agents = agents
     var transaction = Transaction(
       epoch: epoch, revision: revision, timestamp: timestamp, author: agents.index(of: author), authorName: author)
-    transaction.followsCorrectedRules = true
-    transaction.reportsAllLosses = true
+    transaction.rules = .current
     _ = try written.applyIgnoringSchemas(writes, in: &transaction, settings: settings, agents: agents)
     let touched = Set(transaction.touchedKeys)
     return writes.stateKeys.compactMap { key in

@@ -66,8 +66,8 @@ extension DocumentBase {
     private static let scopeDigits = 8
 
     static func hash(of value: StateValue, in key: StateKey) -> UInt64 {
-      // Released bases hash the whole encoding. A larger value, which they cannot name, uses its objects' digests.
-      guard value.encodedSize <= SwarmLimits.releasedValueBytes else {
+      // Stored bases fix these hashes: the whole encoding up to this size, and the objects' digests above it.
+      guard value.encodedSize <= SwarmLimits.smallValueBytes else {
         var hash = StableHash()
         hash.combine(bytes: Array(key.name.string.utf8))
         value.digest(into: &hash)

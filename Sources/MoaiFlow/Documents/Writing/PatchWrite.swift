@@ -63,7 +63,7 @@ extension StateTable {
     func patched(_ part: Part, by patch: DocumentPatch) throws(DocumentPatch.Mismatch) -> StateValue? {
       var value = try patch.applied(to: shown(part))
       // Only the bases of the largest values need digests.
-      if size > StateTable.measuredBytes { value?.measure(restoresDigests: size > SwarmLimits.releasedValueBytes) }
+      if size > StateTable.measuredBytes { value?.measure(restoresDigests: size > SwarmLimits.smallValueBytes) }
       return value
     }
     var operations: [StateOperation] = []

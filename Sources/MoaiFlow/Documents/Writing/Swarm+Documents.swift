@@ -115,7 +115,7 @@ extension Swarm {
 
   /// The size limit of a value that a document write names. It can exceed a lowered limit, so that the key can shrink.
   var writtenValueBytes: Int {
-    max(machine.core.settings.settings.limits.valueBytes, SwarmLimits.releasedValueBytes)
+    max(machine.core.settings.settings.limits.valueBytes, SwarmLimits.smallValueBytes)
   }
 
   private func machineError(_ error: SwarmError, of id: CommandID, by author: AgentID) -> SwarmError {

@@ -60,7 +60,7 @@ struct EarlyRemovals: Sendable {
       switch write.content {
       case .operations: .operations(operations)
       case .value(let type, _): .value(type, operations)
-      case .delete: .delete
+      case .delete, .patch: write.content
       }
     return KeyWrite(
       key: write.key, content: content, base: write.base, declaredType: write.declaredType, strategy: write.strategy)

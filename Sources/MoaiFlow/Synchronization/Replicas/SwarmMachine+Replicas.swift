@@ -91,7 +91,7 @@ extension ReplicaDelta {
     let request = Request(author: author, via: via, id: commandID, body: .replica(.delta(self)))
     return Entry(
       author: author, via: via, id: commandID, requestHash: request.hash(), command: .replica(.delta(self))
-    ).reportingLosses()
+    )
   }
 }
 

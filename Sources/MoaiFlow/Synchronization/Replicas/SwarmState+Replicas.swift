@@ -158,8 +158,8 @@ extension SwarmState {
 
 extension SwarmState {
   /// The same with what of the replica's writes is gone already.
-  func offline(_ command: Command) -> OfflineOrigin? {
-    guard let delta = command.delta else { return nil }
+  func offline(_ command: Command?) -> OfflineOrigin? {
+    guard let delta = command?.delta else { return nil }
     return OfflineOrigin(
       delta, removed: replicas.replicas.slot(of: delta.replica).map { replicas.replicas[$0].record.removed })
   }

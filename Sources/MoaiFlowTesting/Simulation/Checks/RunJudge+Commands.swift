@@ -11,7 +11,7 @@ extension RunJudge {
     let decided = chronicle.entries.indices.filter { index in
       let step = chronicle.entries[index]
       return step.verdict != .refused(.notValidated)
-        && !(step.entry.followsDocumentRules && step.outcome.result.isOvertaken)
+        && !(step.entry.isReplannedUnderSameID && step.outcome.result.isOvertaken)
     }
     let stored = Dictionary(grouping: decided, by: { chronicle.entries[$0].entry.id })
     for id in seen.commandOrder {

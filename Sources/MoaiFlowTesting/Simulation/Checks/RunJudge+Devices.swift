@@ -181,7 +181,7 @@ extension KeyWrite {
     switch content {
     case .operations(let operations), .value(_, let operations):
       operations.compactMap { if case .add(let element) = $0 { element } else { nil } }
-    case .delete: []
+    case .delete, .patch: []
     }
   }
 }

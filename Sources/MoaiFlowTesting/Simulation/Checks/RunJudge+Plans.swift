@@ -13,7 +13,7 @@ extension RunJudge {
     switch (command.request.body, entry.command) {
     case (.settings(var asked), .settings(.replace(let planned))):
       if !asked.limits.choosesValueBytes {
-        asked.limits.valueBytes = max(asked.limits.valueBytes, planned.limits.valueBytes)
+        asked.limits.valueBytes = planned.limits.valueBytes
       }
       if asked != planned { violation("plan", "entry \(revision) replaces the settings by others than asked for") }
     case (.write(let asked), .state(.write(let planned))):
@@ -70,7 +70,7 @@ extension RunJudge {
     let operations: [StateOperation] =
       switch planned.content {
       case .operations(let operations), .value(_, let operations): operations
-      case .delete: []
+      case .delete, .patch: []
       }
     let isNoOp = operations.allSatisfy { operation in
       switch operation {

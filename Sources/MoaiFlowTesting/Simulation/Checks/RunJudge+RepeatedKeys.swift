@@ -19,7 +19,7 @@ extension RunJudge {
       case .delete: shown = nil
       // It brings the key into being, also with nothing in it.
       case .value: shown = shown ?? (type == .set ? [] : type == .map ? [:] : 0)
-      case .operations: break
+      case .operations, .patch: break
       }
       // What an agent's share comes to depends on the one that he has.
       if write.steps.contains(where: { if case .share = $0 { true } else { false } }) { return nil }
@@ -35,7 +35,7 @@ extension KeyWrite {
   fileprivate var steps: [StateOperation] {
     switch content {
     case .operations(let steps), .value(_, let steps): steps
-    case .delete: []
+    case .delete, .patch: []
     }
   }
 }

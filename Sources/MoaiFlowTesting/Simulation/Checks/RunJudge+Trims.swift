@@ -4,7 +4,7 @@ extension RunJudge {
   /// The horizon moves only to where everything that had to stay readable lay behind it, by the settings and the time of
   /// some moment between there and the entry: it is decided shortly before it is written (rule §6.4).
   mutating func judgeTrim(of entry: Entry, at revision: Revision, _ chronicle: Chronicle) {
-    guard case .journal(.trim(let floor)) = entry.command else { return }
+    guard let floor = entry.newHorizon else { return }
     statistics.trims += 1
     guard entry.author == .journal, (1..<revision).contains(floor) else {
       return violation("§6.4", "entry \(revision) of \(entry.author) moves the horizon to \(floor)")

@@ -298,7 +298,7 @@ extension RunJudge {
     switch (entry.command, outcome.result) {
     case (.state(.rewind), .state):
       model.rewound = Dictionary(uniqueKeysWithValues: entry.keys.compactMap(replay.reading).map { ($0.key, $0) })
-    case (.journal(.trim), _): model.storesResponse = { replay.storesResponse(to: $0, of: $1) }
+    case _ where entry.newHorizon != nil: model.storesResponse = { replay.storesResponse(to: $0, of: $1) }
     case (_, .refused(.document(.unknownConflict(let id)))) where model.horizon >= id: model.keptWrites.remove(id)
     default: break
     }
@@ -320,7 +320,7 @@ extension RunJudge {
         continue
       }
       violation(
-        "§4.9", "\(key): \(element) came back in entry \(after.revision), which does not add it: \(entry.command)")
+        "§4.9", "\(key): \(element) came back in entry \(after.revision), which does not add it: \(entry.action)")
     }
   }
 
@@ -415,7 +415,7 @@ extension Entry {
       switch write.content {
       case .operations(let operations), .value(_, let operations):
         write.key == key && operations.contains(.add(element))
-      case .delete: false
+      case .delete, .patch: false
       }
     }
   }

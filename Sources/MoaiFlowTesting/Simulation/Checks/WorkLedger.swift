@@ -45,7 +45,7 @@ struct WorkLedger {
     var broken: [(rule: String, text: String)] = []
     if let milliseconds = outage {
       for task in holdings.keys { holdings[task]?.expiresAt += milliseconds }
-      for (token, one) in reserved where entry.prolongsReservations || entry.sentAt != nil {
+      for (token, one) in reserved where entry.prolongsReservations {
         reserved[token]?.expiresAt = one.expiresAt.map { $0 + milliseconds }
       }
     }

@@ -67,7 +67,7 @@ struct NaiveRewind {
     let operations: [StateOperation] =
       switch step.write.content {
       case .operations(let operations), .value(_, let operations): operations
-      case .delete: []
+      case .delete, .patch: []
       }
     if value.type == nil {
       var creates = operations.contains { $0.makesKey }

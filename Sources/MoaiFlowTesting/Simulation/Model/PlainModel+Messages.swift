@@ -99,7 +99,8 @@ extension PlainModel {
         let isRequester = message.replyTo.map { remembers($0.revision, by: recipient) } ?? false
         let copy = PlainMail(
           id: id, recipient: recipient, body: message.body, replyTo: message.replyTo,
-          hiddenUntil: keptUntil > time && (isRequester || !followsCorrectedRules) ? keptUntil : nil)
+          hiddenUntil: keptUntil > time && (isRequester || !rules.contains(.reservesRepliesForRequester))
+            ? keptUntil : nil)
         guard deliverable[index].contains(recipient) else {
           lostMail.append(copy)
           continue

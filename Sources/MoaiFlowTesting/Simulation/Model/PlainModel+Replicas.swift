@@ -89,6 +89,7 @@ extension PlainModel {
           for case let part? in operations.map(\.plainRemoval) {
             replicas[seen.id]?.removed.append((write.key, part, seen.number))
           }
+        case .patch: break
         }
       }
     }
@@ -101,7 +102,7 @@ extension PlainModel {
     let numbers = delta.writes.reduce(UInt64(0)) { sum, write in
       switch write.content {
       case .operations(let operations), .value(_, let operations): sum + UInt64(operations.count) + 1
-      case .delete: sum + 1
+      case .delete, .patch: sum + 1
       }
     }
     replicas[delta.replica] = known

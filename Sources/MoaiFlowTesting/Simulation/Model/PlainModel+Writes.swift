@@ -35,6 +35,7 @@ extension PlainModel {
       return
     case .operations(let list): operations = list
     case .value(let type, let list): (valueType, operations) = (type, list)
+    case .patch: operations = []
     }
     operations =
       replica.map { replica in
@@ -48,7 +49,7 @@ extension PlainModel {
       if keys[write.key] != nil || policy?.strategy != nil { throw .strategyMismatch }
     }
     func size(of key: Key) -> Int { key.type == .counter ? 20 : key.value.encodedSize }
-    let allowedSize = followsCorrectedRules ? keys[write.key].map(size) ?? 0 : 0
+    let allowedSize = rules.contains(.shrinksOversizedValues) ? keys[write.key].map(size) ?? 0 : 0
     if keys[write.key] == nil {
       let comesIntoBeing = valueType != nil || operations.contains { $0.bringsIntoBeing }
       guard comesIntoBeing else { return }
@@ -112,11 +113,11 @@ extension PlainModel {
     }
     let revision = revision
     let isKnown = key.created <= base || key.created == revision || writer.hasSeen(key.creator)
-    guard isKnown || writer.delta != nil && followsCorrectedRules else { return }
+    guard isKnown || writer.delta != nil && rules.contains(.deletesSeenOfflineWrites) else { return }
     if key.type == .counter {
       let isUnseen = key.counted.contains {
         $0.agent != writer.agent && $0.revision > base && $0.revision != revision
-          && !(followsCorrectedRules && writer.hasSeen($0.offline))
+          && !(rules.contains(.deletesSeenOfflineWrites) && writer.hasSeen($0.offline))
       }
       if isKnown, !isUnseen { keys[name] = nil }
       return
@@ -172,7 +173,7 @@ extension KeyWrite {
   /// How many numbers it takes offline, beside the first.
   fileprivate var plainOperations: UInt64 {
     switch content {
-    case .delete: 0
+    case .delete, .patch: 0
     case .operations(let operations), .value(_, let operations): UInt64(operations.count)
     }
   }

@@ -107,7 +107,7 @@ struct PlainModel {
   var lacksVerdict = false
   /// The milliseconds by which the last entry extended leases.
   private(set) var outage: Int64?
-  private(set) var followsCorrectedRules = false
+  private(set) var rules = EntryRules.current
   private var renewsKeys = false
   /// If the next entry is an erasure, whether the swarm stores the response to an agent's entry afterwards.
   var storesResponse: (@Sendable (Revision, AgentID) -> Bool)?
@@ -143,7 +143,9 @@ struct PlainModel {
   /// Applies the next entry of a journal.
   mutating func apply(_ entry: Entry, appendedAt: Int64) -> PlainVerdict {
     revision += 1
-    if revision == 1, entry.startsLargeSwarm { settings.limits.valueBytes = SwarmLimits.maximumValueBytes }
+    if revision == 1, !entry.rules.contains(.startsLargeSwarm) {
+      settings.limits.valueBytes = SwarmLimits.smallValueBytes
+    }
     standings = tasks.map(\.standing)
     defer {
       for index in tasks.indices where index >= standings.count || tasks[index].standing != standings[index] {
@@ -152,7 +154,7 @@ struct PlainModel {
     }
     if case .erasure(let erasure) = entry.action, erasure.horizon < revision { erase(erasure, at: appendedAt) }
     renewsKeys = entry.renewsKeys
-    followsCorrectedRules = entry.followsCorrectedRules
+    rules = entry.rules
     let delay = entry.sentAt.map { appendedAt - $0 } ?? 0
     outage = nil
     if isResumption(entry) || delay > 1_000 && appendedAt > time {
@@ -160,7 +162,7 @@ struct PlainModel {
       if entry.sentAt != nil, milliseconds > 1_000 { milliseconds += 3_000 }
       outage = milliseconds
       prolong(by: milliseconds, in: &tasks)
-      for index in reservations.indices where entry.prolongsReservations || entry.sentAt != nil {
+      for index in reservations.indices where entry.prolongsReservations {
         reservations[index].expiresAt = reservations[index].expiresAt.map { $0 > time ? $0 + milliseconds : $0 }
       }
     }
@@ -179,7 +181,7 @@ struct PlainModel {
     if case .agent(.fail) = entry.command, delay > 1_000 { return .agent(.unchanged) }
     if lacksVerdict { return .refused(.notValidated) }
     let verdict = decideAction(of: entry)
-    if verdict != .refused(.replica), verdict != .refused(.changedSincePlanned) || !entry.followsDocumentRules {
+    if verdict != .refused(.replica), verdict != .refused(.changedSincePlanned) || !entry.isReplannedUnderSameID {
       remembered[name] = Remembered(
         author: entry.author, time: time, hash: entry.requestHash, verdict: verdict, revision: revision)
     }
@@ -257,6 +259,11 @@ struct PlainModel {
   }
 
   private mutating func decide(_ entry: Entry) -> PlainVerdict {
+    if let to = entry.newHorizon {
+      if to >= revision { return .refused(.notThere) }
+      horizon = max(horizon, to)
+      return .settings
+    }
     switch entry.command {
     case .settings(.replace(let new)):
       let isAllowed =
@@ -273,14 +280,10 @@ struct PlainModel {
       case .failure(let reason): return .refused(reason)
       }
     case .state(.rewind(let rewind)): return follow(rewind, by: entry.author)
-    case .journal(.trim(let to)):
-      if to >= revision { return .refused(.notThere) }
-      horizon = max(horizon, to)
-      return .settings
     case .journal(.resumed):
       guard isResumption(entry) else { return .refused(.notThere) }
       return .settings
-    case .journal: return .settings
+    case .journal, nil: return .settings
     case .replica(let command): return decide(command, by: entry.author, removesAhead: entry.removesAhead)
     case .agent(let command):
       if entry.retiresAgent, !retire(command.agent) { return .agent(.unchanged) }

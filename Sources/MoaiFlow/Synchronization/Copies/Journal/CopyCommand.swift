@@ -35,7 +35,7 @@ package struct CopyEditStamp: Sendable, Hashable {
   package let first: UInt64
   /// The number of edits.
   package var count: UInt64 = 1
-  /// Set if the edit changes its agent's ghosts. The entry stores it in front of its version.
+  /// Set if the edit changes its agent's ghosts. The entry stores it in front of its action.
   var ghosts: GhostUpdate?
 
   /// The number of the entry's first edit.
@@ -100,7 +100,7 @@ extension CopyCommand {
     case .reject(let refusal):
       writer.byte(4)
       refusal.encode(into: &writer)
-    case .suspend: preconditionFailure("this command is a tagged action")
+    case .suspend: preconditionFailure("this command has an action tag of its own")
     }
   }
 
@@ -146,18 +146,17 @@ extension CopyOpening {
 }
 
 extension CopyEditStamp {
-  func encode(into writer: inout ByteWriter, version: UInt64) {
+  func encode(into writer: inout ByteWriter) {
     writer.fixed64(copy.rawValue)
     writer.varint(number)
     writer.varint(first)
-    if version >= Entry.liveDocumentsVersion { writer.varint(count) }
+    writer.varint(count)
   }
 
-  init(from reader: inout ByteReader, version: UInt64) throws(DecodingFailure) {
+  init(from reader: inout ByteReader) throws(DecodingFailure) {
     copy = ReplicaID(try reader.fixed64("edit.copy"))
     number = try reader.editNumber("edit.number")
     first = try reader.editNumber("edit.first")
-    guard version >= Entry.liveDocumentsVersion else { return }
     count = try reader.editNumber("edit.count")
     guard count >= 1, count <= number else { throw reader.failure(.malformed("is not a run of edits"), "edit.count") }
   }

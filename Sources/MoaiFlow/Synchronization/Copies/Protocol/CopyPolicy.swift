@@ -8,7 +8,7 @@ package struct CopyPolicy: Sendable, Hashable {
     let isTyped: Bool
   }
 
-  var valueBytes = SwarmLimits.releasedValueBytes
+  var valueBytes = SwarmLimits.smallValueBytes
   /// The first item that matches a path decides.
   var texts: [Text] = []
   /// Whether an edit may carry ``EditRules``. A hub of 0.6.0 refuses them.

@@ -241,7 +241,7 @@ struct CopyFeeds: Sendable {
 
 extension Entry {
   fileprivate func guesses(about key: StateKey) -> [CombinedChange] {
-    version >= Entry.guessesVersion ? writes.first { $0.key == key }?.document?.report.combined ?? [] : []
+    writes.first { $0.key == key }?.document?.report.combined ?? []
   }
 }
 
