@@ -9,7 +9,7 @@ var features: [SwiftSetting] = [
 // Warnings are errors only with the compiler that CI uses, so that a newer compiler's warnings cannot break a build.
 #if os(Linux) && compiler(>=6.3) && compiler(<6.4)
   if Context.environment["MOAI_FLOW_ALLOW_WARNINGS"] == nil {
-    features += [.treatAllWarnings(as: .error), .treatWarning("DeprecatedDeclaration", as: .warning)]
+    features += [.treatAllWarnings(as: .error)]
   }
 #endif
 

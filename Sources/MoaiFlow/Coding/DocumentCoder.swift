@@ -15,17 +15,12 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
   }
 
   let initial: Value
-  /// Whether it creates portable forms, and refuses a value that would not read back.
-  private let isStrict: Bool
   private let defaults: StateValue?
 
-  init(initial: Value, isStrict: Bool) {
+  init(initial: Value) {
     self.initial = initial
-    self.isStrict = isStrict
     defaults = try? StateValue(encoding: initial)
   }
-
-  private var ownForm: StoredForm { isStrict ? .portable : .foundation }
 
   /// - Parameter earlier: a reading whose unchanged collections need not be decoded again.
   func read(_ stored: StateValue, after earlier: Reading? = nil) throws(SwarmError) -> Reading {
@@ -33,31 +28,32 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
       let collections = CollectionCache.Pass(after: earlier?.decodedCollections ?? .init())
       let (value, forms) = try stored.decoded(
         as: Value.self, defaults: stored == [:] ? nil : defaults, named: "the document", collections: collections)
-      // A document that programs of 0.6.0 have written must stay readable for them.
+      // A document that has only Foundation's forms stays readable for `JSONDecoder`.
       return Reading(
-        stored: stored, value: value, form: forms == [.foundation] ? .foundation : ownForm,
+        stored: stored, value: value, form: forms == [.foundation] ? .foundation : .portable,
         encodedCollections: earlier?.encodedCollections ?? .init(), decodedCollections: collections.cache)
     } catch {
       // A copy shows an absent key as an empty object.
       guard stored == [:] else { throw error }
-      return Reading(stored: stored, value: initial, form: ownForm)
+      return Reading(stored: stored, value: initial, form: .portable)
     }
   }
 
   /// The edit that writes a value from scratch.
-  func creating(_ value: Value) throws(SwarmError) -> (edit: TypedEdit, result: Reading?) {
-    let new = try EncodedPart(encoding: value, isStrict: isStrict)
-    var edit = TypedEdit(from: nil, to: new, in: nil, form: ownForm, isStrict: isStrict)
+  func creating(_ value: Value) throws(SwarmError) -> TypedEdit {
+    let new = try EncodedPart(encoding: value, isStrict: true)
+    var edit = TypedEdit(from: nil, to: new, in: nil, form: .portable)
     edit.rules = [.root: .whole]
-    return (edit, try readBack(edit.value, expecting: value))
+    _ = try readBack(edit.value, expecting: value)
+    return edit
   }
 
-  /// The edit that a closure makes. A strict coder also returns the edited document's reading.
+  /// The edit that a closure makes, and the edited document's reading.
   ///
   /// - Parameter skipsUnchanged: whether a collection counts as unchanged if the closure has not mutated it. That
   ///   misses a change behind a reference that an item hides from its encoding.
   func editing(_ reading: Reading, skipsUnchanged: Bool = false, _ body: (inout Value) -> Void) throws(SwarmError) -> (
-    edit: TypedEdit, result: Reading?
+    edit: TypedEdit, result: Reading
   ) {
     let collections = skipsUnchanged ? CollectionCache.Pass(after: reading.encodedCollections) : nil
     let old =
@@ -66,12 +62,11 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
       }
     var value = reading.value
     body(&value)
-    let new = try EncodedPart(encoding: value, isStrict: isStrict, collections: collections)
-    let edit = TypedEdit(
-      from: old, to: new, in: reading.stored == [:] ? nil : reading.stored, form: reading.form, isStrict: isStrict)
+    let new = try EncodedPart(encoding: value, isStrict: true, collections: collections)
+    let edit = TypedEdit(from: old, to: new, in: reading.stored == [:] ? nil : reading.stored, form: reading.form)
     var result = try readBack(edit.value, expecting: value, after: reading)
-    result?.encoded = new
-    if let collections { result?.encodedCollections = collections.cache }
+    result.encoded = new
+    if let collections { result.encodedCollections = collections.cache }
     return (edit, result)
   }
 
@@ -101,14 +96,13 @@ struct DocumentCoder<Value: Codable & Sendable>: Sendable {
   func replacing(_ stored: StateValue, with value: Value) throws(SwarmError) -> TypedEdit {
     do { return try editing(read(stored)) { $0 = value }.edit } catch {
       if let edit = try? repairing(stored, misfit: error, { $0 = value }) { return edit }
-      return try creating(value).edit
+      return try creating(value)
     }
   }
 
   private func readBack(_ stored: StateValue, expecting value: Value, after unedited: Reading? = nil) throws(SwarmError)
-    -> Reading?
+    -> Reading
   {
-    guard isStrict else { return nil }
     let reading = try read(stored, after: unedited)
     guard let path = ValueComparison.firstDifference(of: value, from: reading.value, unedited: unedited?.value) else {
       return reading

@@ -2,19 +2,16 @@ import MoaiCRDT
 
 extension EncodedPart {
   /// The rule that an edit of this part carries.
-  ///
-  /// - Parameter isStrict: false for a ``TypedCopy``, which keeps every merge that was right in 0.6.0. Its sets, for
-  ///   example, still conflict if two agents take the same member.
-  func rule(storedAs stored: StateValue, since old: EncodedPart?, isStrict: Bool) -> EditRule? {
+  func rule(storedAs stored: StateValue, since old: EncodedPart?) -> EditRule? {
     if let declaredRule { return .standard(declaredRule) }
     switch nature {
     case .number: return .number
     case .indivisible: return .whole
-    case .opaque where isStrict && !hasDeclaredRules: return .whole
+    case .opaque where !hasDeclaredRules: return .whole
     case .enumeration:
       if fields?.count == 1, fields?.first?.value.fields != nil { return .variant }
       // The enum has its own encoding, so the swarm cannot see which case it holds.
-      if isStrict && !hasDeclaredRules || old?.nature != nature && old != nil { return .whole }
+      if !hasDeclaredRules || old?.nature != nature && old != nil { return .whole }
       if fields != nil { return old == nil ? .variant : .unit }
     case .plain, .opaque: break
     }
@@ -22,7 +19,6 @@ extension EncodedPart {
     case .leaf, .record: return nil
     case .dictionary: return stored.arrayValue == nil ? nil : .pairs
     case .list, .set:
-      guard isStrict || hasDeclaredRules else { return nil }
       guard let field = (items + (old?.items ?? [])).identifyingField else {
         if case .set = content { return .standard(.set) } else { return nil }
       }

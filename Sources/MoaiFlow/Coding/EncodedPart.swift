@@ -2,7 +2,7 @@ import MoaiCRDT
 
 /// How a new part of a document is spelled. A part that is already stored keeps its form.
 enum StoredForm: Sendable {
-  /// As `JSONEncoder` writes it, so that programs of 0.6.0 can read it.
+  /// As `JSONEncoder` writes it. Only a stored document that already has this form gets more of it.
   case foundation
   /// As pydantic writes it: every dictionary as an object, and `Decimal` and `Duration` as strings.
   case portable
@@ -91,8 +91,8 @@ struct EncodedPart: Sendable {
 
   /// Gives the part a rule. A dictionary passes `sum` on to its values.
   ///
-  /// - Parameter isInferred: whether a handwritten encoding has hidden the wrapper. Such a type has always opened, so
-  ///   the rule does not count for the checks that can refuse a type.
+  /// - Parameter isInferred: whether a handwritten encoding has hidden the wrapper. Such a rule does not count for
+  ///   the checks that can refuse a type.
   mutating func declare(_ rule: MergeRule, isInferred: Bool = false) {
     isWrapped = true
     if !isInferred { hasDeclaredRules = true }

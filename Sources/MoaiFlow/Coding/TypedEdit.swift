@@ -28,14 +28,12 @@ struct TypedEdit {
   var rules: [DocumentPath: EditRule] = [:]
 
   private let form: StoredForm
-  private let isStrict: Bool
   private var path: [UTF8String] = []
   /// The records that the edit has taken from their places, if they are stored in another way than they encode.
   private var removed: [Identity: Origin] = [:]
 
-  init(from old: EncodedPart?, to new: EncodedPart, in stored: StateValue?, form: StoredForm, isStrict: Bool) {
+  init(from old: EncodedPart?, to new: EncodedPart, in stored: StateValue?, form: StoredForm) {
     self.form = form
-    self.isStrict = isStrict
     let origin = old.map { Origin(old: $0, stored: stored) }
     declareIdentity(of: new, over: origin)
     value = write(new, over: origin)
@@ -55,7 +53,7 @@ struct TypedEdit {
 
   /// Makes an edit of an `Identifiable` record conflict with a replacement of that record.
   private mutating func declareIdentity(of new: EncodedPart, over origin: Origin?) {
-    guard isStrict, let id = new.id, new.declaredRule == nil, new.nature == .plain, origin?.stored != nil,
+    guard let id = new.id, new.declaredRule == nil, new.nature == .plain, origin?.stored != nil,
       origin?.old.json != new.json, case let place = DocumentPath(segments: path), rules[place] == nil,
       let field = [new].identifyingField, new.json.objectValue?[field] == id
     else { return }
@@ -75,7 +73,7 @@ struct TypedEdit {
       case .dictionary(let entries, let hasCodingKeys):
         dictionary(entries, hasCodingKeys: hasCodingKeys, old: old?.entries ?? [], stored: stored)
       }
-    var rule = new.rule(storedAs: value, since: old, isStrict: isStrict)
+    var rule = new.rule(storedAs: value, since: old)
     // The swarm does not know a default, so it would count one once for each concurrent edit.
     if stored == nil, origin?.old.json.isBlank == false || new.hasOwnStart, new.declaredRule != .last { rule = .whole }
     if let rule {
@@ -148,7 +146,7 @@ struct TypedEdit {
       let key = place.map { pairs[$0].0 }
       let value = write(entry.value, over: origin(entry.key.json), at: "*")
       if isFlat {
-        let key = key ?? TypedEdit(from: nil, to: entry.key, in: nil, form: .foundation, isStrict: false).value
+        let key = key ?? TypedEdit(from: nil, to: entry.key, in: nil, form: .foundation).value
         flat.append((place ?? .max, [key, value]))
       } else {
         fields[key?.text ?? entry.name] = value

@@ -36,36 +36,6 @@ extension StateSynchronizer {
     try await write(key, DocumentWrite(.edits(edits), base: base, merge: DocumentMerge(prefer: prefer)), id: id)
   }
 
-  /// Reads a document, calls `change`, and merges its result. If another write has changed the same part, even in the
-  /// same way, it starts again.
-  ///
-  /// - Parameters:
-  ///   - key: the document's key.
-  ///   - attempts: the most calls of `change`. After that, the last conflict is thrown.
-  ///   - change: gets the value, or nil if the key is absent. It must be safe to call more than once.
-  @discardableResult
-  public func update(
-    _ key: String, attempts: Int = 100, _ change: (StateValue?) async throws -> StateValue
-  ) async throws -> KeyResult {
-    var attempt = 1
-    while true {
-      let reading = try await read(key)
-      let write = DocumentWrite(
-        .value(try await change(reading?.value)), base: reading?.base, merge: DocumentMerge(sameChange: .refuse),
-        isKept: false)
-      // Two first values have no common base, so a merge would undo what one of them left out.
-      let request = WriteRequest(
-        try StateKey(checking: key), document: write, ifRevision: reading == nil ? .revision(0) : nil)
-      do throws(SwarmError) { return try await perform([request], id: nil)[0] } catch {
-        guard attempt < attempts else { throw error }
-        switch error {
-        case .refused(.document(.conflict)), .refused(.state(.conditionFailed)), .trimmed: attempt += 1
-        default: throw error
-        }
-      }
-    }
-  }
-
   private func write(_ key: String, _ document: DocumentWrite, id: CommandID?) async throws(SwarmError) -> KeyResult {
     try await perform([WriteRequest(try StateKey(checking: key), document: document)], id: id)[0]
   }

@@ -85,9 +85,9 @@ public struct StateTransaction: ~Copyable, Sendable {
   public nonisolated(nonsending) mutating func edit<Value: Codable & Sendable, Result>(
     _ key: String, path: String = "", initial: Value, _ body: (inout Value) throws -> Result
   ) async throws -> Result {
-    let coder = DocumentCoder(initial: initial, isStrict: true)
+    let coder = DocumentCoder(initial: initial)
     return try await edit(key, path: path) { stored in
-      let reading = try coder.read(try stored ?? coder.creating(initial).edit.value)
+      let reading = try coder.read(try stored ?? coder.creating(initial).value)
       var value = reading.value
       let result = try body(&value)
       let edited = try coder.editing(reading) { $0 = value }.edit.value

@@ -137,16 +137,14 @@ import Testing
     #expect(try await doc.value == [:])
   }
 
-  @Test("update runs its function again after the same change, and keeps no conflict")
-  func update() async throws {
+  @Test("a write can refuse the same change, and ask the swarm not to keep its conflict")
+  func conflictThatIsNotKept() async throws {
     let doc = try await DocumentBench(["n": 0])
-    try await withThrowingTaskGroup(of: Void.self) { group in
-      for _ in 0..<12 {
-        group.addTask { try await doc.ann.update("doc") { ["n": .int(($0?["n"]?.intValue ?? 0) + 1)] } }
-      }
-      try await group.waitForAll()
-    }
-    #expect(try await doc.value == ["n": 12])
+    try await doc.ann.merge("doc", ["n": 1], base: doc.first)
+    let write = DocumentWrite(.value(["n": 1]), base: doc.first, merge: .init(sameChange: .refuse), isKept: false)
+    let request = WriteRequest(try StateKey("doc"), document: write)
+    let refused = try await refusedMerge { _ = try await doc.ben.perform([request], id: nil) }
+    #expect(refused.id == nil && refused.conflicts.map(\.reason) == [.sameChange])
     #expect(try await doc.ann.conflicts().writes.isEmpty)
   }
 

@@ -7,12 +7,11 @@ import Testing
 @testable import MoaiFlow
 
 @Suite(.patience) struct ClosingCopiesTests {
-  @available(*, deprecated)
   @Test(arguments: [0, 20]) func aCancelledTaskStillSendsItsEdits(count: Int) async throws {
     let doc = try await DocumentBench(["n": 0])
-    let copy = try await doc.ann.copy(of: "doc", initial: ["n": 0])
+    let copy = try await doc.ann.shared("doc", initial: ["n": 0])
     try await Task {
-      for _ in 0..<count { try await copy.edit { $0["n"]? += 1 } }
+      for _ in 0..<count { try copy.edit { $0["n"]? += 1 } }
       withUnsafeCurrentTask { $0?.cancel() }
       try await copy.close()
     }.value

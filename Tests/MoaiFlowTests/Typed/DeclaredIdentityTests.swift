@@ -27,20 +27,20 @@ import Testing
 
   @Test("§3.15 an edit of an Identifiable record conflicts with its replacement, and merges with other edits")
   func records() async throws {
-    #expect(try await race(Team(), .shared, { $0.lead = Person(id: "bob") }, { $0.lead.isAdmin = true }) == nil)
-    #expect(try await race(Team(), .shared, { $0.lead.isAdmin = true }, { $0.lead = Person(id: "bob") }) == nil)
+    #expect(try await race(Team(), { $0.lead = Person(id: "bob") }, { $0.lead.isAdmin = true }) == nil)
+    #expect(try await race(Team(), { $0.lead.isAdmin = true }, { $0.lead = Person(id: "bob") }) == nil)
     #expect(
-      try await race(Team(), .shared, { $0.onCall["db"]?.id = "bob" }, { $0.onCall["db"]?.isAdmin = true }) == nil)
-    let merged = try await race(Team(), .shared, { $0.lead.desk = 2 }, { $0.lead.isAdmin = true })
+      try await race(Team(), { $0.onCall["db"]?.id = "bob" }, { $0.onCall["db"]?.isAdmin = true }) == nil)
+    let merged = try await race(Team(), { $0.lead.desk = 2 }, { $0.lead.isAdmin = true })
     #expect(merged?.lead == Person(id: "ann", isAdmin: true, desk: 2))
   }
 
   @Test("§3.15 two agents cannot both take from a new entry's default")
   func defaults() async throws {
     let take: @Sendable (inout Team) -> Void = { $0.quotas["db", default: Quota()].left -= 1 }
-    #expect(try await race(Team(), .shared, take, take) == nil)
+    #expect(try await race(Team(), take, take) == nil)
     let use: @Sendable (inout Team) -> Void = { $0.quotas["db", default: Quota(left: 0)].used += 1 }
-    #expect(try await race(Team(), .shared, use, use)?.quotas["db"] == Quota(left: 0, used: 2))
+    #expect(try await race(Team(), use, use)?.quotas["db"] == Quota(left: 0, used: 2))
   }
 
   @Test(
@@ -50,13 +50,13 @@ import Testing
       ["größe", "gräße", "grösse"], ["👩🏻‍🚀", "👨🏻‍🚀", "👩🏻‍🚒"], ["किताब", "मिताब", "किताल"],
     ])
   func words(texts: [String]) async throws {
-    #expect(try await race(Team(text: texts[0]), .shared, { $0.text = texts[1] }, { $0.text = texts[2] }) == nil)
+    #expect(try await race(Team(text: texts[0]), { $0.text = texts[1] }, { $0.text = texts[2] }) == nil)
   }
 
   @Test("§3.13 replacements in other words, and in a script without spaces, merge")
   func otherWords() async throws {
     for texts in [["это кот", "эта кот", "это кит", "эта кит"], ["雨が降る", "雪が降る", "雨が止む", "雪が止む"]] {
-      let merged = try await race(Team(text: texts[0]), .shared, { $0.text = texts[1] }, { $0.text = texts[2] })
+      let merged = try await race(Team(text: texts[0]), { $0.text = texts[1] }, { $0.text = texts[2] })
       #expect(merged?.text == texts[3])
     }
   }
@@ -65,8 +65,8 @@ import Testing
   func sharedRemovals() async throws {
     let start = Team(text: "colour and size")
     let remove: @Sendable (inout Team) -> Void = { $0.text = "color and size" }
-    #expect(try await race(start, .shared, { $0.text = "Colours and size" }, remove) == nil)
-    #expect(try await race(start, .shared, { $0.text = "Colors and size" }, remove)?.text == "Colors and size")
+    #expect(try await race(start, { $0.text = "Colours and size" }, remove) == nil)
+    #expect(try await race(start, { $0.text = "Colors and size" }, remove)?.text == "Colors and size")
   }
 
   @Test("keys that Swift treats as equal lose nothing")
@@ -118,8 +118,8 @@ import Testing
   @Test("§3.14 a handwritten encoding keeps its rules, and its items still need no ID")
   func handwritten() async throws {
     let start = Plan(steps: [Plan()])
-    #expect(try await race(start, .shared, { $0.window[0] = 8 }, { $0.window[1] = 3 }) == nil)
-    #expect(try await race(start, .shared, { $0.totalCost += 1 }, { $0.totalCost += 2 })?.totalCost == 3)
-    #expect(try await race(start, .shared, { $0.notes = "1 two" }, { $0.notes = "one 2" })?.notes == "1 2")
+    #expect(try await race(start, { $0.window[0] = 8 }, { $0.window[1] = 3 }) == nil)
+    #expect(try await race(start, { $0.totalCost += 1 }, { $0.totalCost += 2 })?.totalCost == 3)
+    #expect(try await race(start, { $0.notes = "1 two" }, { $0.notes = "one 2" })?.notes == "1 2")
   }
 }

@@ -51,69 +51,52 @@ final class PausableClient: CopyHost, ForwardingConnection {
   }
 }
 
-/// The two calls that open a typed document.
-enum Opening: CaseIterable { case shared, copy }
-
-private typealias TypedCalls<Value> = (
-  read: () async throws -> Value, edit: (@Sendable (inout Value) -> Void) async throws -> Void,
-  copy: SynchronizedCopy<StateValue>
-)
-
-/// Reaches the deprecated call without a warning in each test.
-private protocol TypedCopyOpening {
-  func openTypedCopy<Value: Codable & Sendable>(initial: Value) async throws -> TypedCalls<Value>
+extension StoredForm {
+  static let all: [StoredForm] = [.portable, .foundation]
 }
 
-extension StateSynchronizer: TypedCopyOpening {
-  @available(*, deprecated)
-  fileprivate func openTypedCopy<Value: Codable & Sendable>(initial: Value) async throws -> TypedCalls<Value> {
-    let document = try await copy(of: "doc", initial: initial)
-    return ({ try await document.value }, { try await document.edit($0) }, document.document)
-  }
-}
-
-/// An agent with the document `doc`, opened by either call.
+/// An agent with the document `doc`.
 struct TypedWriter<Value: Codable & Sendable> {
   let client: PausableClient
-  let read: () async throws -> Value
-  let edit: (@Sendable (inout Value) -> Void) async throws -> Void
-  private let copy: SynchronizedCopy<StateValue>
+  let document: SharedDocument<Value>
 
-  init(_ name: String, _ opening: Opening, in swarm: Swarm, initial: Value) async throws {
+  /// - Parameter form: the form in which the document is created, if it is absent.
+  init(_ name: String, _ form: StoredForm, in swarm: Swarm, initial: Value) async throws {
     client = try PausableClient(name, in: swarm)
-    switch opening {
-    case .shared:
-      let document = try await client.state.shared("doc", initial: initial)
-      read = { if let error = document.error { throw error } else { document.value } }
-      edit = { try document.edit($0) }
-      copy = document.untyped
-    case .copy:
-      (read, edit, copy) = try await (client.state as any TypedCopyOpening).openTypedCopy(initial: initial)
+    if form == .foundation {
+      let encoded = try EncodedPart(encoding: initial, isStrict: true)
+      try await client.state.createUnlessPresent("doc", TypedEdit(from: nil, to: encoded, in: nil, form: form).value)
     }
+    document = try await client.state.shared("doc", initial: initial)
+  }
+
+  func read() throws -> Value {
+    if let error = document.error { throw error }
+    return document.value
   }
 
   /// Sends the waiting edits, and returns the first conflict.
   @discardableResult
   func send() async throws -> RefusedMerge? {
     client.resume()
-    do { try await copy.flush() } catch SwarmError.refused(.document(.conflict(let refused))) { return refused }
+    do { try await document.flush() } catch SwarmError.refused(.document(.conflict(let refused))) { return refused }
     return nil
   }
 }
 
 /// The result of two concurrent edits, or nil if the second one is refused.
 func race<Value: Codable & Sendable>(
-  _ initial: Value, _ opening: Opening = .shared, in given: Swarm? = nil,
+  _ initial: Value, _ form: StoredForm = .portable, in given: Swarm? = nil,
   _ first: @Sendable (inout Value) -> Void, _ second: @Sendable (inout Value) -> Void
 ) async throws -> Value? {
   let swarm = if let given { given } else { try await SwarmBench().open() }
-  let ann = try await TypedWriter("ann", opening, in: swarm, initial: initial)
-  let ben = try await TypedWriter("ben", opening, in: swarm, initial: initial)
+  let ann = try await TypedWriter("ann", form, in: swarm, initial: initial)
+  let ben = try await TypedWriter("ben", form, in: swarm, initial: initial)
   ben.client.pause()
-  try await ben.edit(second)
-  try await ann.edit(first)
+  try ben.document.edit(second)
+  try ann.document.edit(first)
   try await ann.send()
-  return try await ben.send() == nil ? try await ben.read() : nil
+  return try await ben.send() == nil ? try ben.read() : nil
 }
 
 /// The path that an `.invalid` error names.

@@ -16,31 +16,60 @@ import Testing
   }
 
   private func edited<Value: Codable & Sendable>(
-    _ stored: StateValue, _ initial: Value, _ opening: Opening, _ body: (inout Value) -> Void
+    _ stored: StateValue, _ initial: Value, _ body: (inout Value) -> Void
   ) throws -> StateValue {
-    let coder = DocumentCoder(initial: initial, isStrict: opening == .shared)
+    let coder = DocumentCoder(initial: initial)
     return try coder.editing(coder.read(stored), body).edit.value
   }
 
-  @Test func eachCallCreatesItsForm() throws {
-    #expect(try edited([:], Bill(), .copy) { _ in } == JSONParser().parse(Array(JSONEncoder().encode(Bill()))))
+  /// `Bill()` in the forms of `JSONEncoder`, as releases up to 0.8.0 could store it.
+  private static let foundationBill: StateValue = [
+    "hours": ["api", 1], "cost": 0.5, "took": [0, 1_000_000_000_000_000_000],
+    "seen": ["AB000000-0000-0000-0000-000000000001"], "parts": [],
+  ]
+
+  @Test func aNewDocumentHasThePortableForms() throws {
     let id = StateValue(Varied.id(1).uuidString.lowercased())
     let portable: StateValue = ["hours": ["api": 1], "cost": "0.5", "took": "PT1S", "seen": [id], "parts": []]
-    #expect(try edited([:], Bill(), .shared) { _ in } == portable)
+    #expect(try edited([:], Bill()) { _ in } == portable)
   }
 
-  @Test(arguments: Opening.allCases) func aDocumentOfAnOlderProgramStaysReadableForIt(opening: Opening) throws {
-    let old = try JSONParser().parse(Array(JSONEncoder().encode(Bill())))
+  @Test func aDocumentInFoundationsFormsKeepsThem() async throws {
+    let doc = try await DocumentBench(Self.foundationBill)
+    let bill = try await doc.ann.shared("doc", initial: Bill(hours: [:], cost: 0, took: .zero, seen: []))
+    #expect(bill.value == Bill())
     let wanted = Bill(hours: [.ops: 2], cost: 1.25, took: .seconds(2), seen: [Varied.id(2)], parts: [Bill()])
-    let new = try edited(old, Bill(), opening) { $0 = wanted }
-    #expect(try JSONDecoder().decode(Bill.self, from: Data(new.description.utf8)) == wanted)
+    try bill.edit { $0 = wanted }
+    try await bill.close()
+    let expected: StateValue = [
+      "hours": ["ops", 2], "cost": 1.25, "took": [0, 2_000_000_000_000_000_000],
+      "seen": ["AB000000-0000-0000-0000-000000000002"], "parts": [Self.foundationBill],
+    ]
+    let stored = try #require(try await doc.value)
+    #expect(stored == expected)
+    #expect(try JSONDecoder().decode(Bill.self, from: Data(stored.description.utf8)) == wanted)
   }
 
-  @Test(arguments: Opening.allCases) func anotherLanguagesSpellingsSurvive(opening: Opening) throws {
+  @Test func eachPartOfAMixedDocumentKeepsItsForm() throws {
+    var stored = Self.foundationBill
+    stored["cost"] = "0.12345678901234567890123"
+    let new = try edited(stored, Bill()) { bill in
+      bill.hours[.ops] = 2
+      bill.cost += 1
+      bill.took = .seconds(2)
+    }
+    let expected: StateValue = [
+      "hours": ["api", 1, "ops", 2], "cost": "1.12345678901234567890123", "took": [0, 2_000_000_000_000_000_000],
+      "seen": ["AB000000-0000-0000-0000-000000000001"], "parts": [],
+    ]
+    #expect(new == expected)
+  }
+
+  @Test func anotherLanguagesSpellingsSurvive() throws {
     let ids = (1...9).reversed().map { StateValue(Varied.id($0).uuidString.lowercased()) }
     let twice = StateValue(Varied.id(9).uuidString)
     let stored: StateValue = ["hours": ["api": 1], "cost": "0.50", "took": "P1DT2.5S", "seen": .array(ids + [twice])]
-    let new = try edited(stored, Bill(), opening) { bill in
+    let new = try edited(stored, Bill()) { bill in
       #expect(bill.cost == 0.5 && bill.took == .seconds(86_402.5))
       bill.seen.remove(Varied.id(9))
       bill.hours[.ops] = 2
@@ -49,14 +78,14 @@ import Testing
       new == ["hours": ["api": 1, "ops": 2], "cost": "0.50", "took": "P1DT2.5S", "seen": .array(Array(ids[1...]))])
   }
 
-  @Test(arguments: Opening.allCases) func aMovedItemKeepsItsUnknownFields(opening: Opening) throws {
+  @Test func aMovedItemKeepsItsUnknownFields() throws {
     struct Item: Codable { var id: Int, done: Bool }
     let stored: StateValue = ["a": [], "b": [["id": 1, "done": false, "owner": "ben"]]]
-    let new = try edited(stored, [String: [Item]](), opening) { $0 = ["a": [Item(id: 1, done: true)], "b": []] }
+    let new = try edited(stored, [String: [Item]]()) { $0 = ["a": [Item(id: 1, done: true)], "b": []] }
     #expect(new == ["a": [["id": 1, "done": true, "owner": "ben"]], "b": []])
   }
 
-  @Test(arguments: Opening.allCases) func aMissingFieldTakesItsDefault(opening: Opening) throws {
+  @Test func aMissingFieldTakesItsDefault() throws {
     struct Item: DefaultValueProviding, Equatable {
       static let defaultValue = Item(id: 0)
       var id: Int
@@ -69,7 +98,7 @@ import Testing
       var items: [Item] = []
       var count = 7
     }
-    let new = try edited(["cell": ["x": 5], "items": [["id": 1]]], Newer(), opening) { value in
+    let new = try edited(["cell": ["x": 5], "items": [["id": 1]]], Newer()) { value in
       #expect(value == Newer(cell: .init(x: 5, y: 2), owner: nil, mood: nil, items: [Item(id: 1)]))
       value.count += 1
     }
@@ -119,7 +148,6 @@ import Testing
     #expect(try JSONDecoder().decode(StateValue.self, from: JSONEncoder().encode(value)) == value)
   }
 
-  @available(*, deprecated)
   @Test(
     arguments: [
       ["status": ["done": [:], "open": [:]]], ["hours": ["api", "ops", 5, 0]], ["hours": [5]], ["range": [8, 1]],
@@ -128,11 +156,13 @@ import Testing
   func assigningAWholeValueRepairsADocument(damage: StateValue) async throws {
     var stored = damage
     stored["unknown"] = 1
-    let doc = try await DocumentBench(stored)
-    #expect(await invalidField { _ = try await doc.ann.shared("doc", initial: Varied()) } != nil)
-    let copy = try await doc.ann.copy(of: "doc", initial: Varied())
-    #expect(await invalidField { try await copy.edit { $0.seen.insert(UUID()) } } != nil)
-    try await copy.edit { $0 = Varied(seen: [UUID()]) }
+    let doc = try await DocumentBench(StateValue(encoding: Varied()))
+    let copy = try await doc.ann.shared("doc", initial: Varied())
+    try await copy.untyped.edit { [stored] in $0 = stored }
+    try await copy.flush()
+    #expect(await invalidField { _ = try await doc.ben.shared("doc", initial: Varied()) } != nil)
+    #expect(await invalidField { try copy.edit { $0.seen = $0.seen.union([UUID()]) } } != nil)
+    try copy.edit { $0 = Varied(seen: [UUID()]) }
     try await copy.close()
     let repaired = try await doc.ben.shared("doc", initial: Varied()).value
     #expect(repaired == Varied(seen: repaired.seen) && repaired.seen.count == 1)

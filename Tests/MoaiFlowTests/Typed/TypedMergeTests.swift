@@ -9,10 +9,10 @@ import Testing
 @Suite(.patience) struct TypedMergeTests {
   private typealias Card = Varied.Card
 
-  @Test(arguments: Opening.allCases) func twoCasesOfAnEnumConflict(opening: Opening) async throws {
-    #expect(try await race(Varied(), opening, { $0.status = .done }, { $0.status = .failed(reason: "x") }) == nil)
-    #expect(try await race(Varied(), opening, { $0.review = .done }, { $0.review = .open }) == nil)
-    #expect(try await race(Varied(), opening, { $0.status = .done }, { $0.status = .done })?.status == .done)
+  @Test(arguments: StoredForm.all) func twoCasesOfAnEnumConflict(form: StoredForm) async throws {
+    #expect(try await race(Varied(), form, { $0.status = .done }, { $0.status = .failed(reason: "x") }) == nil)
+    #expect(try await race(Varied(), form, { $0.review = .done }, { $0.review = .open }) == nil)
+    #expect(try await race(Varied(), form, { $0.status = .done }, { $0.status = .done })?.status == .done)
   }
 
   @Test(arguments: MergeConflict.Side.allCases) func aSettlementKeepsTheRules(side: MergeConflict.Side) async throws {
@@ -41,20 +41,20 @@ import Testing
     struct Board: Codable, Equatable { var todo: [Card], done: [Card] }
     let move: @Sendable (inout Board) -> Void = { $0 = Board(todo: [], done: [Card(id: id, status: .done)]) }
     let fail: @Sendable (inout Board) -> Void = { $0.todo[0].status = .failed(reason: "x") }
-    #expect(try await race(Board(todo: [Card(id: id)], done: []), .shared, move, fail) == nil)
-    #expect(try await race(Board(todo: [Card(id: id)], done: []), .shared, fail, move) == nil)
+    #expect(try await race(Board(todo: [Card(id: id)], done: []), move, fail) == nil)
+    #expect(try await race(Board(todo: [Card(id: id)], done: []), fail, move) == nil)
   }
 
-  @Test(arguments: Opening.allCases) func equalAdditionsNeverCountOnce(opening: Opening) async throws {
+  @Test(arguments: StoredForm.all) func equalAdditionsNeverCountOnce(form: StoredForm) async throws {
     let edits: [@Sendable (inout Varied) -> Void] = [
       { $0.price += 1 }, { $0.took += .seconds(10) }, { $0.hours[.api]? += 1 }, { $0.origin.x += 1 },
     ]
-    for edit in edits { #expect(try await race(Varied(), opening, edit, edit) == nil) }
-    #expect(try await race(["zip": "1000"], opening, { $0["zip"] = "2000" }, { $0["zip"] = "2000" }) != nil)
+    for edit in edits { #expect(try await race(Varied(), form, edit, edit) == nil) }
+    #expect(try await race(["zip": "1000"], form, { $0["zip"] = "2000" }, { $0["zip"] = "2000" }) != nil)
   }
 
-  @Test(arguments: Opening.allCases) func aRangeNeverTurnsAround(opening: Opening) async throws {
-    #expect(try await race(Varied(), opening, { $0.range = 8...9 }, { $0.range = 0...1 }) == nil)
+  @Test(arguments: StoredForm.all) func aRangeNeverTurnsAround(form: StoredForm) async throws {
+    #expect(try await race(Varied(), form, { $0.range = 8...9 }, { $0.range = 0...1 }) == nil)
   }
 
   @Test func theValuesOfOtherLibrariesAreNotBlended() async throws {
@@ -70,15 +70,14 @@ import Testing
         try container.encode(members)
       }
     }
-    #expect(try await race(Unique(members: [1]), .shared, { $0.members += [9] }, { $0.members += [9] }) == nil)
+    #expect(try await race(Unique(members: [1]), { $0.members += [9] }, { $0.members += [9] }) == nil)
     let meter = Measurement(value: 1, unit: UnitLength.meters)
-    #expect(try await race(meter, .shared, { $0.value = 500 }, { $0 = Measurement(value: 1, unit: .miles) }) == nil)
+    #expect(try await race(meter, { $0.value = 500 }, { $0 = Measurement(value: 1, unit: .miles) }) == nil)
   }
 
-  @Test func onlyTheNewCallMergesASetAsASet() async throws {
+  @Test func aSetMergesAsASet() async throws {
     let jobs: Set = ["a", "b"]
-    #expect(try await race(jobs, .shared, { $0.remove("a") }, { $0.remove("a") }) == ["b"])
-    #expect(try await race(jobs, .copy, { $0.remove("a") }, { $0.remove("a") }) == nil)
+    #expect(try await race(jobs, { $0.remove("a") }, { $0.remove("a") }) == ["b"])
   }
 
   @Test func aComputedIDIdentifiesItems() async throws {
@@ -87,7 +86,7 @@ import Testing
       @Summed var calls = 0
       var id: String { name }
     }
-    let result = try await race([Tool(name: "a")], .shared, { $0[0].calls += 1 }, { $0[id: "a"]?.calls += 1 })
+    let result = try await race([Tool(name: "a")], { $0[0].calls += 1 }, { $0[id: "a"]?.calls += 1 })
     #expect(result?.map(\.calls) == [2])
   }
 

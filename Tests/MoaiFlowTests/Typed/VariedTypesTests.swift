@@ -13,20 +13,19 @@ import Testing
     let swarm = try await SwarmBench().open()
     var writers: [TypedWriter<Varied>] = []
     for index in 0..<3 {
-      writers.append(
-        try await TypedWriter("w\(index)", Opening.allCases[seed >> index & 1], in: swarm, initial: Varied()))
+      writers.append(try await TypedWriter("w\(index)", StoredForm.all[seed & 1], in: swarm, initial: Varied()))
     }
     for round in 0..<3 * Varied.kinds {
-      let before = try await writers[0].read()
+      let before = try writers[0].read()
       let edits = writers.map { _ in
         (kind: random.below(5) > 0 ? round % Varied.kinds : random.below(Varied.kinds), seed: random.next())
       }
       for (writer, edit) in zip(writers, edits) {
         writer.client.pause()
-        try await writer.edit { $0.change(edit.kind, seed: edit.seed) }
+        try writer.document.edit { $0.change(edit.kind, seed: edit.seed) }
         var wanted = before
         wanted.change(edit.kind, seed: edit.seed)
-        try #require(try await writer.read() == wanted, "round \(round), \(edit)")
+        try #require(try writer.read() == wanted, "round \(round), \(edit)")
       }
       var serial = before
       var accepted: [Int] = []
@@ -39,7 +38,7 @@ import Testing
           #expect(accepted.contains(edit.kind), "only edits of one field conflict: \(edit)")
         }
         // A writer whose edit still waits must be able to read, too.
-        for writer in writers { _ = try await writer.read() }
+        for writer in writers { _ = try writer.read() }
       }
       let result = try #require(try await swarm.value("doc")).decoded(as: Varied.self)
       if Set(accepted).count == accepted.count { try #require(result == serial, "round \(round)") }
@@ -47,13 +46,13 @@ import Testing
       #expect(result.notes.count == serial.notes.count && result.origin == serial.origin)
       for writer in writers {
         try await writer.send()
-        try #require(try await writer.read() == result)
+        try #require(try writer.read() == result)
       }
     }
     try await swarm.close()
   }
 
-  @Test(arguments: Opening.allCases) func concurrentEditsOfADictionaryMergeByKey(opening: Opening) async throws {
+  @Test(arguments: StoredForm.all) func concurrentEditsOfADictionaryMergeByKey(form: StoredForm) async throws {
     let start: [Varied.Role: Int] = [.api: 0, .docs: 1]
     let edits = Varied.Role.allCases.flatMap { key in [nil, 0, 1].filter { $0 != start[key] }.map { (key, $0) } }
     for first in edits {
@@ -61,7 +60,7 @@ import Testing
         var wanted = start
         wanted[first.0] = first.1
         wanted[second.0] = second.1
-        let result = try await race(start, opening, { $0[first.0] = first.1 }, { $0[second.0] = second.1 })
+        let result = try await race(start, form, { $0[first.0] = first.1 }, { $0[second.0] = second.1 })
         #expect(result == (first.0 == second.0 ? nil : wanted))
       }
     }
@@ -71,7 +70,7 @@ import Testing
     var random = SplitMix64(seed: 1)
     var value = Varied()
     for kind in 0..<3 * Varied.kinds { value.change(kind % Varied.kinds, seed: random.next()) }
-    let coder = DocumentCoder(initial: value, isStrict: false)
+    let coder = DocumentCoder(initial: value)
     let odd: [StateValue] = [
       .null, -1, 1e308, "", "1e400", "P99999999999999999999999Y", "99999999999999999999-01-01T00:00:00.123456789Z",
       "2026-01-01T00:00:00.99999999999999999999999999999999Z", [], [9, 1], [.int(.min), 0], [[]], [:], ["[": 1],

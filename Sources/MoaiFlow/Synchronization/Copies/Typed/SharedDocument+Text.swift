@@ -103,7 +103,7 @@ extension SharedDocument {
     }
     guard paths.count == 1, let path = texts.first else {
       try state.edit(to: edit.value, rules: EditRules(rules))
-      if let result { cache.withLock { $0.reading = result } }
+      cache.withLock { $0.reading = result }
       return nil
     }
     let place = TextPlaces.Place(keyPath: keyPath, path: path, rules: EditRules(rules))

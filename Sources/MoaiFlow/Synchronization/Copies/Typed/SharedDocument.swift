@@ -118,7 +118,7 @@ public final class SharedDocument<Value: Codable & Sendable>: Observable, Sendab
       let (edit, result) = try coder.editing(reading, skipsUnchanged: skipsUnchanged, run)
       guard case .success = outcome else { return }
       try state.record(edit)
-      if let result { cache.withLock { $0.reading = result } }
+      cache.withLock { $0.reading = result }
     }
     return try outcome.get()
   }
@@ -208,8 +208,8 @@ extension StateSynchronizer {
     async throws(SwarmError)
     -> SharedDocument<Value>
   {
-    let coder = DocumentCoder(initial: initial, isStrict: true)
-    let created = try coder.creating(initial).edit.value
+    let coder = DocumentCoder(initial: initial)
+    let created = try coder.creating(initial).value
     if store == nil, try await read(key) == nil { try await createUnlessPresent(key, created) }
     let untyped: SynchronizedCopy<StateValue> = try await openCopy(of: key, type: nil, store: store, initial: created)
     let cell = untyped.cell

@@ -5,7 +5,7 @@ import Testing
 
 @testable import MoaiFlow
 
-@Suite(.patience) struct TypedCopyTests {
+@Suite(.patience) struct StoredDocumentTests {
   private struct Report: Codable, Equatable {
     struct Step: Codable, Equatable {
       var title: String
@@ -18,17 +18,16 @@ import Testing
     var at: Date?
   }
 
-  @available(*, deprecated)
   @Test func anEditKeepsUnknownFieldsAndSpellings() async throws {
     let tags: [StateValue] = ["e", "d", "c", "b", "a"]
     let doc = try await DocumentBench([
       "steps": [["title": "a", "done": false, "owner": "ben"], ["title": "b", "done": false, "owner": "cid"]],
       "tags": .array(tags), "score": .double(2), "at": "2026-01-31T10:30:00.123456+01:00", "extra": ["x": 1],
     ])
-    let report = try await doc.ann.copy(of: "doc", initial: Report())
-    let at = try #require(try await report.value.at)
+    let report = try await doc.ann.shared("doc", initial: Report())
+    let at = try #require(report.value.at)
     #expect(abs(at.timeIntervalSince1970 - 1_769_851_800.123) < 0.001)
-    try await report.edit { report in
+    try report.edit { report in
       report.steps.reverse()
       report.steps[0].done = true
       report.steps.insert(.init(title: "new"), at: 0)
@@ -46,29 +45,25 @@ import Testing
       value == ["steps": steps, "score": .double(2), "at": "2026-01-31T10:30:00.123456+01:00", "extra": ["x": 1]])
   }
 
-  @available(*, deprecated)
   @Test func agentsThatOpenAnAbsentKeyTogetherLoseNothing() async throws {
     let doc = try await DocumentBench([:])
-    async let first = doc.ann.copy(of: "report", initial: Report())
-    async let second = doc.ben.copy(of: "report", initial: Report())
+    async let first = doc.ann.shared("report", initial: Report())
+    async let second = doc.ben.shared("report", initial: Report())
     let copies = try await [first, second]
-    try await copies[0].edit { $0.steps.append(.init(title: "a")) }
-    try await copies[1].edit { $0.at = Date(timeIntervalSince1970: 1.001) }
+    try copies[0].edit { $0.steps.append(.init(title: "a")) }
+    try copies[1].edit { $0.at = Date(timeIntervalSince1970: 1.001) }
     for copy in copies { try await copy.close() }
     let steps: StateValue = [["title": "a", "done": false]]
     #expect(
       try await doc.swarm.value("report") == ["steps": steps, "tags": [], "score": 0, "at": "1970-01-01T00:00:01.001Z"])
   }
 
-  @available(*, deprecated)
   @Test func aValueThatDoesNotFitNamesItsPathAndCanBeRepaired() async throws {
     let doc = try await DocumentBench(["steps": [["title": 1, "done": true]], "tags": [], "score": 0])
-    let report = try await doc.ann.copy(of: "doc", initial: Report())
-    let error = await swarmError { try await report.edit { $0.score = 1 } }
-    guard case .invalid(let field, _)? = error else { throw try #require(error) }
-    #expect(field == "/steps/0/title")
-    try await report.document.edit { $0["steps"] = [] }
-    #expect(try await report.value == Report())
-    try await report.close()
+    #expect(await invalidField { _ = try await doc.ann.shared("doc", initial: Report()) } == "/steps/0/title")
+    let untyped = try await doc.ann.copy(of: "doc")
+    try await untyped.edit { $0["steps"] = [] }
+    try await untyped.close()
+    #expect(try await doc.ann.shared("doc", initial: Report()).value == Report())
   }
 }
