@@ -4,12 +4,6 @@ extension SQLiteStore {
   /// Pages are written in transactions of at most 4,096 rows or 8 MiB, in turn with the appends to other swarms, into a
   /// swarm that gets its name with the last one. A crash leaves rows that the next opening removes.
   public func restore(
-    _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>
-  ) async throws(JournalError) -> any Journal {
-    try await restore(swarm, checkpoint: checkpoint, entries: entries, after: [])
-  }
-
-  public func restore(
     _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>, after past: [PastEpoch]
   ) async throws(JournalError) -> any Journal {
     let order = try RestoreOrder(checkpoint: checkpoint?.header)

@@ -22,11 +22,6 @@ import Testing
     func open(_ swarm: SwarmName) async throws(JournalError) -> any Journal { try await store.open(swarm) }
     func delete(_ swarm: SwarmName) async throws(JournalError) { try await store.delete(swarm) }
     func restore(
-      _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>
-    ) async throws(JournalError) -> any Journal {
-      try await store.restore(swarm, checkpoint: checkpoint, entries: entries)
-    }
-    func restore(
       _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>, after past: [PastEpoch]
     ) async throws(JournalError) -> any Journal {
       try await store.restore(swarm, checkpoint: checkpoint, entries: entries, after: past)

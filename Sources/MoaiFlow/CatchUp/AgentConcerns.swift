@@ -43,16 +43,10 @@ extension AgentPresence {
   /// - Parameters:
   ///   - since: the cursor of the last response, or nil for everything that the agent has not acknowledged.
   ///   - key: the prefix of the keys to watch.
+  ///   - includingEvents: whether to return ``AgentConcerns/events``. Reading a message there does not acknowledge it.
   ///   - limit: the longest time to wait.
   public func concerns(
-    since: Cursor? = nil, key: String? = nil, waiting limit: Duration = .zero
-  ) async throws(SwarmError) -> AgentConcerns {
-    try await concerns(since: since, key: key, includingEvents: false, waiting: limit)
-  }
-
-  /// The same, optionally with ``AgentConcerns/events``. Reading a message there does not acknowledge it.
-  public func concerns(
-    since: Cursor? = nil, key: String? = nil, includingEvents: Bool, waiting limit: Duration = .zero
+    since: Cursor? = nil, key: String? = nil, includingEvents: Bool = false, waiting limit: Duration = .zero
   ) async throws(SwarmError) -> AgentConcerns {
     let query = [("since", since?.description), ("key", key), ("include", includingEvents ? "events" : nil)]
     let keys = key.map { [UTF8String($0)] } ?? []

@@ -15,7 +15,8 @@ extension StateSynchronizer {
   ///   - base: the base of your last read or write of the key. Nil if you have not seen the key.
   ///   - prefer: the side that wins each conflict. If nil, a conflict refuses the write.
   ///   - id: makes a retry safe, because a command with the same ID is applied once.
-  /// - Throws: `.refused(.document(.conflict))`. Nothing is written then, and you can ``settle(_:_:id:)`` the write.
+  /// - Throws: `.refused(.document(.conflict))`. Nothing is written then, and you can settle the write with
+  ///   ``settle(_:_:withFollowers:id:)``.
   @discardableResult
   public func merge(
     _ key: String, _ value: StateValue, base: DocumentBase?, prefer: MergeConflict.Side? = nil, id: CommandID? = nil

@@ -69,12 +69,6 @@ public final class InMemoryStore: JournalStore, SwarmSharingStore {
   }
 
   public func restore(
-    _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>
-  ) async throws(JournalError) -> any Journal {
-    try await restore(swarm, checkpoint: checkpoint, entries: entries, after: [])
-  }
-
-  public func restore(
     _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>, after past: [PastEpoch]
   ) async throws(JournalError) -> any Journal {
     try door.check()

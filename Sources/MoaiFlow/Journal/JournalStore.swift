@@ -24,15 +24,11 @@ public protocol JournalStore: Sendable {
   ///
   /// The checkpoint's revision becomes the horizon; entries keep the revisions and times that they carry, and must ascend
   /// from there without gaps. All or nothing: until the call returns no such swarm is there, whatever happens.
-  /// Pages are taken one at a time, so the input may be larger than memory.
+  /// Pages are taken one at a time, so the input may be larger than memory. `past` lists the swarm's earlier epochs,
+  /// which the new journal returns as ``EntryLog/pastEpochs``.
   ///
   /// - Throws: `.alreadyExists`; `.invalid` for entries out of order or records not in the order of a checkpoint; what the
   ///   pages throw.
-  func restore(
-    _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>
-  ) async throws(JournalError) -> any Journal
-
-  /// The same for a swarm that has had other epochs, which the new journal then names (``EntryLog/pastEpochs``).
   func restore(
     _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>, after past: [PastEpoch]
   ) async throws(JournalError) -> any Journal
@@ -48,11 +44,11 @@ extension JournalStore {
   /// For engines that always flush.
   public var durability: Durability { .durable }
 
-  /// For engines that cannot keep past epochs. Of a swarm in them that was restored, offline writes count as if they had seen nothing.
+  /// Restores a swarm that has no earlier epochs.
   public func restore(
-    _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>, after past: [PastEpoch]
+    _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>
   ) async throws(JournalError) -> any Journal {
-    try await restore(swarm, checkpoint: checkpoint, entries: entries)
+    try await restore(swarm, checkpoint: checkpoint, entries: entries, after: [])
   }
 
   /// Creates a swarm whose journal holds `entries`, from revision 1 on, under a new epoch.

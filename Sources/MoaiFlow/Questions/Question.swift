@@ -24,21 +24,12 @@ public struct Question: Sendable, Hashable {
   var isTaskCancelled = false
 
   public init(
-    _ text: String, choices: [String] = [], person: AgentID? = nil, role: String? = nil,
+    _ text: String, name: String? = nil, choices: [String] = [], person: AgentID? = nil, role: String? = nil,
     timeout: Duration = .seconds(86_400), fallback: String? = nil
   ) {
-    (self.text, self.choices, self.person, self.role) = (text, choices, person, role)
+    (self.text, self.name, self.choices, self.person, self.role) = (text, name, choices, person, role)
     timeoutMilliseconds = timeout.milliseconds
     self.fallback = fallback
-  }
-
-  /// A question that its task asks at most once. See ``name``.
-  public init(
-    _ text: String, name: String, choices: [String] = [], person: AgentID? = nil, role: String? = nil,
-    timeout: Duration = .seconds(86_400), fallback: String? = nil
-  ) {
-    self.init(text, choices: choices, person: person, role: role, timeout: timeout, fallback: fallback)
-    self.name = name
   }
 
   /// What became of a question.

@@ -81,21 +81,13 @@ public struct QuestionDesk: Sendable {
 
   /// Answers a question that is open. The first answer counts.
   ///
+  /// With the ``ChangePreview/hash`` of the answer's change, that change may use the person's rights. An agent that a
+  /// policy's `writers` exclude can thus suggest a change. Pass the hash only after you have shown the diff.
+  ///
   /// - Throws: `.refused(.question(.notAsked))` for an agent, and for a person who is not meant.
   @discardableResult
   public func answer(
-    _ question: QuestionID, _ answer: String, id: CommandID? = nil
-  ) async throws(SwarmError) -> QuestionStatus {
-    try await end(.answer(question, answer), question, id)
-  }
-
-  /// Answers a question whose diff the person has seen.
-  ///
-  /// With the ``ChangePreview/hash`` of the answer's change, that change may use the person's rights. An agent that a
-  /// policy's `writers` exclude can thus suggest a change. Pass the hash only after you have shown the diff.
-  @discardableResult
-  public func answer(
-    _ question: QuestionID, _ answer: String, changeHash: String?, id: CommandID? = nil
+    _ question: QuestionID, _ answer: String, changeHash: String? = nil, id: CommandID? = nil
   ) async throws(SwarmError) -> QuestionStatus {
     let hash = try changeHash.map { text throws(SwarmError) in
       guard let digits = Epoch(digits: text.utf8[...]) else {

@@ -23,14 +23,9 @@ public struct ConflictResolver: Sendable {
   public let limits: ValueLimits
   let logger: Logger?
 
-  /// Creates a resolver that logs nothing.
-  public init(strategy: ResolutionStrategy, driftBound: Int64 = 60_000, limits: ValueLimits = .default) {
-    self.init(strategy: strategy, driftBound: driftBound, limits: limits, logger: nil)
-  }
-
-  /// Creates a resolver that logs which version won, and why. It logs keys and agents, but never values.
+  /// Creates a resolver. With a logger, it logs which version won, and why. It logs keys and agents, but never values.
   public init(
-    strategy: ResolutionStrategy, driftBound: Int64 = 60_000, limits: ValueLimits = .default, logger: Logger?
+    strategy: ResolutionStrategy, driftBound: Int64 = 60_000, limits: ValueLimits = .default, logger: Logger? = nil
   ) {
     self.strategy = strategy
     self.driftBound = driftBound

@@ -49,13 +49,8 @@ extension StateAccess {
     return page
   }
 
-  /// One page of what changed after a cursor.
-  public func changes(since cursor: Cursor) async throws(SwarmError) -> ChangesPage {
-    try await changes(ChangesQuery(since: .after(.cursor(cursor))))
-  }
-
   /// One page of what changed after a cursor. With `asValues`, each change has its key's whole ``StateChange/value``.
-  public func changes(since cursor: Cursor, asValues: Bool) async throws(SwarmError) -> ChangesPage {
+  public func changes(since cursor: Cursor, asValues: Bool = false) async throws(SwarmError) -> ChangesPage {
     try await changes(ChangesQuery(since: .after(.cursor(cursor)), asValues: asValues))
   }
 
@@ -110,14 +105,6 @@ extension StateAccess {
     }
   }
 
-  /// Runs a full sync with the default strategy.
-  public func synchronize(
-    _ key: String, timeout: Duration = .seconds(5), quorum: Int? = nil, id: CommandID,
-    clock: any Clock<Duration> = .continuous
-  ) async throws(SwarmError) -> SyncReport {
-    try await synchronize(key, strategy: nil, timeout: timeout, quorum: quorum, id: id, clock: clock)
-  }
-
   /// Runs a full sync that succeeds only if every synchronized copy of the key agrees, and every agent has answered.
   ///
   /// - Throws: `.quorumNotReached` with a report that lists what is missing. The others' edits are merged in any case.
@@ -129,14 +116,6 @@ extension StateAccess {
     let report = try await synchronize(key, strategy: strategy, timeout: timeout, quorum: quorum, id: id, clock: clock)
     guard report.missing.isEmpty else { throw .quorumNotReached(report) }
     return report
-  }
-
-  /// Runs a full sync that needs every copy and agent, with the default strategy.
-  public func synchronizeAll(
-    _ key: String, timeout: Duration = .seconds(5), quorum: Int = 0, id: CommandID,
-    clock: any Clock<Duration> = .continuous
-  ) async throws(SwarmError) -> SyncReport {
-    try await synchronizeAll(key, strategy: nil, timeout: timeout, quorum: quorum, id: id, clock: clock)
   }
 }
 

@@ -31,17 +31,13 @@ public struct StateSynchronizer: StateAccess {
   ///
   /// The resolver's strategy chooses the type and strategy of a key that a full sync creates, unless the key has a
   /// policy. A full sync refuses a custom strategy. With a hub, pass a member's `state.coordinator` and `memory`.
-  public init(coordinator: any Coordinator, memory: MemoryProvider, resolver: ConflictResolver) {
-    self.init(coordinator: coordinator, memory: memory, resolver: resolver, logger: resolver.logger)
-  }
-
-  /// Creates a synchronizer that logs each full sync, with its conflicts and its missing agents, but without values.
   ///
-  /// Without this argument, a synchronizer uses the logger of its resolver, or else that of its swarm.
-  public init(coordinator: any Coordinator, memory: MemoryProvider, resolver: ConflictResolver, logger: Logger?) {
+  /// The logger gets each full sync, with its conflicts and its missing agents, but without values. It defaults to the
+  /// logger of the resolver, or else to that of the swarm.
+  public init(coordinator: any Coordinator, memory: MemoryProvider, resolver: ConflictResolver, logger: Logger? = nil) {
     self.init(connection: memory.connection, coordinator: coordinator, agent: memory.agent, via: memory.via)
     self.resolver = resolver
-    self.logger = logger
+    self.logger = logger ?? resolver.logger
   }
 
   package init(

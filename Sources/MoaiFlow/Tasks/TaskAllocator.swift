@@ -112,21 +112,12 @@ public struct TaskAllocator: Sendable {
   /// Takes up to `count` tasks that this agent can do, most urgent first; waits for one if there is none.
   ///
   /// `lease`: 100 ms to a day. Renew before it is over.
-  public func claim(
-    _ count: Int = 1, lease: Duration = TaskAllocator.lease, waiting limit: Duration = .zero, id: CommandID? = nil,
-    clock: any Clock<Duration> = .continuous
-  ) async throws(SwarmError) -> [Lease] {
-    try await connection.run(
-      .claim(count, lease: lease.milliseconds, timeout: limit, by: agent, via: via, id: id, clock: clock))
-  }
-
-  /// Claims tasks for handlers that run at the same time.
   ///
-  /// With `separatingFiles`, the claim skips a task whose files overlap those of another task of this agent, or a
-  /// reservation of this agent that has a scope.
+  /// Pass `separatingFiles` if your handlers run at the same time. The claim then skips a task whose files overlap those
+  /// of another task of this agent, or a reservation of this agent that has a scope.
   public func claim(
-    _ count: Int = 1, separatingFiles: Bool, lease: Duration = TaskAllocator.lease, waiting limit: Duration = .zero,
-    id: CommandID? = nil, clock: any Clock<Duration> = .continuous
+    _ count: Int = 1, separatingFiles: Bool = false, lease: Duration = TaskAllocator.lease,
+    waiting limit: Duration = .zero, id: CommandID? = nil, clock: any Clock<Duration> = .continuous
   ) async throws(SwarmError) -> [Lease] {
     try await connection.run(
       .claim(

@@ -85,16 +85,11 @@ extension TaskAllocator {
   ///
   /// - Parameters:
   ///   - time: only tasks that ended by this time are removed, in milliseconds since 1970.
+  ///   - includingDead: whether to remove dead tasks too.
   ///   - dryRun: if true, the tasks are only counted.
   ///   - id: makes a retry safe, because a command with the same ID is applied once.
   @discardableResult
-  public func prune(endedBy time: Int64, dryRun: Bool = false, id: CommandID? = nil) async throws(SwarmError) -> Int {
-    try await prune(endedBy: time, includingDead: false, dryRun: dryRun, id: id)
-  }
-
-  /// Like ``prune(endedBy:dryRun:id:)``, but can also remove dead tasks.
-  @discardableResult
-  public func prune(endedBy time: Int64, includingDead: Bool, dryRun: Bool = false, id: CommandID? = nil)
+  public func prune(endedBy time: Int64, includingDead: Bool = false, dryRun: Bool = false, id: CommandID? = nil)
     async throws(SwarmError) -> Int
   {
     var fields = WireFields(["ended_by": StateValue(Timestamp(milliseconds: time).rfc3339), "dry_run": .bool(dryRun)])

@@ -116,26 +116,14 @@ public struct StateTransaction: ~Copyable, Sendable {
   }
 
   /// Adds to a number, or without a path to a counter. It checks nothing, unless the transaction also reads that part.
-  public mutating func increment(_ key: String, path: String = "", by amount: StateValue = 1) throws(SwarmError) {
-    try add(.increment(path, by: amount), to: key)
-  }
-
-  /// Adds to a number, unless the result would be below `min` or above `max`.
   ///
-  /// The commit checks the bounds against the current value, so other agents' increments cause no rerun. If the result is
-  /// outside them, the whole transaction fails with ``DocumentRefusal/outOfBounds(_:_:current:)``. If the transaction
-  /// has read the part, this call throws that error.
+  /// The commit checks `min` and `max` against the current value, so other agents' increments cause no rerun. If the
+  /// result is outside them, the whole transaction fails with ``DocumentRefusal/outOfBounds(_:_:current:)``. If the
+  /// transaction has read the part, this call throws that error.
   public mutating func increment(
-    _ key: String, path: String = "", by amount: StateValue = 1, min: StateValue?, max: StateValue? = nil
+    _ key: String, path: String = "", by amount: StateValue = 1, min: StateValue? = nil, max: StateValue? = nil
   ) throws(SwarmError) {
     try add(.increment(path, by: amount, min: min, max: max), to: key)
-  }
-
-  /// Adds to a number, unless the result would be above `max`.
-  public mutating func increment(_ key: String, path: String = "", by amount: StateValue = 1, max: StateValue)
-    throws(SwarmError)
-  {
-    try add(.increment(path, by: amount, max: max), to: key)
   }
 
   /// Asks a person a question in the entry that completes the task, so that a retried task never asks twice.

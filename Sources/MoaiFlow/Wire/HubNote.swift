@@ -33,7 +33,6 @@ package struct HubNote: Sendable {
     guard text.count < HubNote.limit, let json = try? JSONParser().parse(Array(text)),
       let url = json["url"]?.stringValue, let id = json["id"]?.stringValue
     else { return nil }
-    // Hubs of 0.2 do not name their folder.
     if let served = json["folder"]?.stringValue, served != HubNote.mark(of: folder) { return nil }
     self.init(
       url: url, id: id, tokens: json["tokens"]?.stringValue,

@@ -76,12 +76,6 @@ public final class FaultyStore: JournalStore {
   public func delete(_ swarm: SwarmName) async throws(JournalError) { try await store.delete(swarm) }
 
   public func restore(
-    _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>
-  ) async throws(JournalError) -> any Journal {
-    FaultyJournal(try await store.restore(swarm, checkpoint: checkpoint, entries: entries), disk: disk)
-  }
-
-  public func restore(
     _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>, after past: [PastEpoch]
   ) async throws(JournalError) -> any Journal {
     FaultyJournal(try await store.restore(swarm, checkpoint: checkpoint, entries: entries, after: past), disk: disk)

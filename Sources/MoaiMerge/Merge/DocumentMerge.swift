@@ -40,17 +40,6 @@ public struct DocumentMerge: Sendable, Hashable {
     self.sameChange = sameChange
   }
 
-  /// - Parameters:
-  ///   - base: the version that both sides started from, or nil if both created the value.
-  ///   - stored: the earlier side. Its insertions come first.
-  ///   - written: the later side.
-  ///   - rules: how particular parts merge, as in a key's policy.
-  public func merge(base: StateValue?, stored: StateValue, written: StateValue, rules: MergeRules = MergeRules())
-    -> MergeOutcome
-  {
-    merge(base: base, stored: stored, written: written, rules: rules, format: .text)
-  }
-
   /// Merges values of which the outermost may be a text in a known format.
   ///
   /// - Parameters:
@@ -60,7 +49,8 @@ public struct DocumentMerge: Sendable, Hashable {
   ///   - rules: how particular parts merge, as in a key's policy.
   ///   - format: the format of the value, if that is a text. ``DocumentFormat/init(fileName:)`` finds it for a file.
   public func merge(
-    base: StateValue?, stored: StateValue, written: StateValue, rules: MergeRules = MergeRules(), format: DocumentFormat
+    base: StateValue?, stored: StateValue, written: StateValue, rules: MergeRules = MergeRules(),
+    format: DocumentFormat = .text
   ) -> MergeOutcome {
     var merger = Merger(sameChange: sameChange) { [prefer] _ in prefer }
     merger.rules = rules

@@ -116,12 +116,6 @@ private final class FaultyStore: JournalStore {
   }
 
   func restore(
-    _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>
-  ) async throws(JournalError) -> any Journal {
-    try await restore(swarm, checkpoint: checkpoint, entries: entries, after: [])
-  }
-
-  func restore(
     _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>, after past: [PastEpoch]
   ) async throws(JournalError) -> any Journal {
     switch fault {

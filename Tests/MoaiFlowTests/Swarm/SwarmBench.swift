@@ -58,7 +58,7 @@ struct OneJournalStore: JournalStore {
   func open(_ swarm: SwarmName) async throws(JournalError) -> any Journal { journal }
   func delete(_ swarm: SwarmName) async throws(JournalError) { throw .invalid("one journal for ever") }
   func restore(
-    _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>
+    _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>, after past: [PastEpoch]
   ) async throws(JournalError) -> any Journal {
     throw .invalid("one journal for ever")
   }

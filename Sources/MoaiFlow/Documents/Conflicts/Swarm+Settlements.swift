@@ -6,25 +6,18 @@ extension StateSynchronizer {
   /// A choice covers only the conflicts that were reported. If a part that you would replace has changed again, the
   /// settlement is refused, and the write is kept under a new ID.
   ///
-  /// - Returns: one result for each write of the kept request, or none after ``Settlement/discard``.
-  @discardableResult
-  public func settle(
-    _ conflict: Revision, _ settlement: Settlement, id: CommandID? = nil
-  ) async throws(SwarmError) -> [KeyResult] {
-    try await settle(conflict, settlement, withFollowers: false, id: id)
-  }
-
-  /// Settles a copy's refused edit, and with `withFollowers` also the later edits that were refused because of it.
+  /// For a copy's refused edit, `withFollowers` also settles the later edits that were refused because of it.
   ///
   ///     try await bob.state.settle(id, .prefer(.written), withFollowers: true)
   ///
   /// The edits apply in their order as one write, or are all discarded. If one has a conflict that was not reported
   /// before, none applies, and the refusal has the ID to settle again.
   ///
+  /// - Returns: one result for each write of the kept request, or none after ``Settlement/discard``.
   /// - Throws: `.invalid` for ``Settlement/choose(_:)`` with followers, because its sides fit only one edit.
   @discardableResult
   public func settle(
-    _ conflict: Revision, _ settlement: Settlement, withFollowers: Bool, id: CommandID? = nil
+    _ conflict: Revision, _ settlement: Settlement, withFollowers: Bool = false, id: CommandID? = nil
   ) async throws(SwarmError) -> [KeyResult] {
     let outcome = try await outcome(settling: conflict, settlement, withFollowers: withFollowers, id: id)
     guard case .state(let state) = try outcome.accepted() else { connection.mismatch() }

@@ -17,7 +17,9 @@ extension TaskAllocator {
   ///
   /// - Parameters:
   ///   - payload: The type of the payloads. A task whose payload does not fit it fails without a retry. If the queue
-  ///     has tasks of several types, pass `capability:`.
+  ///     has tasks of several types, pass `capability`.
+  ///   - capability: Limits the worker to the tasks that require it. The agent need not be registered with it, and can
+  ///     run a worker for each capability. With nil, the worker takes every task that its agent can do.
   ///   - concurrency: The most tasks to hold at a time. Tasks that list the same file never run together.
   ///   - untilEmpty: Whether to return once no handler is running and the agent can claim nothing. The worker first
   ///     waits for the retries of its own failed attempts, unless their delay exceeds ``WorkerOptions/maxRetryDelay``.
@@ -26,33 +28,7 @@ extension TaskAllocator {
   /// - Throws: `.cancelled` after cancellation. Otherwise any error of the first claim, or a permanent error of a later
   ///   claim, such as `.denied` or `.closed`.
   public func work<Payload: Decodable & SendableMetatype, Output: Encodable & SendableMetatype>(
-    on payload: Payload.Type = Payload.self, concurrency: Int = 1, untilEmpty: Bool = false,
-    options: WorkerOptions = WorkerOptions(), handler: @escaping @Sendable (Payload, Lease) async throws -> Output
-  ) async throws(SwarmError) {
-    try await work(
-      on: payload, capability: nil, concurrency: concurrency, untilEmpty: untilEmpty, options: options, handler: handler
-    )
-  }
-
-  /// Runs a worker whose handler returns nothing, so that its tasks complete without a result.
-  public func work<Payload: Decodable & SendableMetatype>(
-    on payload: Payload.Type = Payload.self, concurrency: Int = 1, untilEmpty: Bool = false,
-    options: WorkerOptions = WorkerOptions(), handler: @escaping @Sendable (Payload, Lease) async throws -> Void
-  ) async throws(SwarmError) {
-    try await work(
-      on: payload, capability: nil, concurrency: concurrency, untilEmpty: untilEmpty, options: options, handler: handler
-    )
-  }
-
-  /// Runs a worker for only those tasks that require a capability, so that workers for different payloads share a queue.
-  ///
-  ///     try await alice.tasks.add(payload: Review(file: "a.swift"), requiredCapabilities: ["review"])
-  ///     try await bob.tasks.work(on: Review.self, capability: "review") { review, _ in summarize(review.file) }
-  ///
-  /// The agent need not be registered with the capability, and it can run a worker for each capability. With nil, the
-  /// worker takes every task that its agent can do.
-  public func work<Payload: Decodable & SendableMetatype, Output: Encodable & SendableMetatype>(
-    on payload: Payload.Type = Payload.self, capability: String?, concurrency: Int = 1, untilEmpty: Bool = false,
+    on payload: Payload.Type = Payload.self, capability: String? = nil, concurrency: Int = 1, untilEmpty: Bool = false,
     options: WorkerOptions = WorkerOptions(), handler: @escaping @Sendable (Payload, Lease) async throws -> Output
   ) async throws(SwarmError) {
     try await TaskWorker(
@@ -62,9 +38,9 @@ extension TaskAllocator {
     }.run()
   }
 
-  /// Runs a worker for one capability, whose tasks complete without a result.
+  /// Runs a worker whose handler returns nothing, so that its tasks complete without a result.
   public func work<Payload: Decodable & SendableMetatype>(
-    on payload: Payload.Type = Payload.self, capability: String?, concurrency: Int = 1, untilEmpty: Bool = false,
+    on payload: Payload.Type = Payload.self, capability: String? = nil, concurrency: Int = 1, untilEmpty: Bool = false,
     options: WorkerOptions = WorkerOptions(), handler: @escaping @Sendable (Payload, Lease) async throws -> Void
   ) async throws(SwarmError) {
     try await TaskWorker(

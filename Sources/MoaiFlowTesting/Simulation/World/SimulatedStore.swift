@@ -22,7 +22,7 @@ final class SimulatedStore: JournalStore {
   func delete(_ swarm: SwarmName) async throws(JournalError) { throw .readOnly("the simulated disk") }
 
   func restore(
-    _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>
+    _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>, after past: [PastEpoch]
   ) async throws(JournalError) -> any Journal {
     throw .alreadyExists(swarm)
   }
