@@ -86,7 +86,7 @@ struct TypedWriter<Value: Codable & Sendable> {
 
 /// The result of two concurrent edits, or nil if the second one is refused.
 func race<Value: Codable & Sendable>(
-  _ initial: Value, _ form: StoredForm = .portable, in given: Swarm? = nil,
+  _ initial: Value, form: StoredForm = .portable, in given: Swarm? = nil,
   _ first: @Sendable (inout Value) -> Void, _ second: @Sendable (inout Value) -> Void
 ) async throws -> Value? {
   let swarm = if let given { given } else { try await SwarmBench().open() }

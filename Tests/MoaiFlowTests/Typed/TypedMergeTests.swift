@@ -10,9 +10,9 @@ import Testing
   private typealias Card = Varied.Card
 
   @Test(arguments: StoredForm.all) func twoCasesOfAnEnumConflict(form: StoredForm) async throws {
-    #expect(try await race(Varied(), form, { $0.status = .done }, { $0.status = .failed(reason: "x") }) == nil)
-    #expect(try await race(Varied(), form, { $0.review = .done }, { $0.review = .open }) == nil)
-    #expect(try await race(Varied(), form, { $0.status = .done }, { $0.status = .done })?.status == .done)
+    #expect(try await race(Varied(), form: form, { $0.status = .done }, { $0.status = .failed(reason: "x") }) == nil)
+    #expect(try await race(Varied(), form: form, { $0.review = .done }, { $0.review = .open }) == nil)
+    #expect(try await race(Varied(), form: form, { $0.status = .done }, { $0.status = .done })?.status == .done)
   }
 
   @Test(arguments: MergeConflict.Side.allCases) func aSettlementKeepsTheRules(side: MergeConflict.Side) async throws {
@@ -49,12 +49,12 @@ import Testing
     let edits: [@Sendable (inout Varied) -> Void] = [
       { $0.price += 1 }, { $0.took += .seconds(10) }, { $0.hours[.api]? += 1 }, { $0.origin.x += 1 },
     ]
-    for edit in edits { #expect(try await race(Varied(), form, edit, edit) == nil) }
-    #expect(try await race(["zip": "1000"], form, { $0["zip"] = "2000" }, { $0["zip"] = "2000" }) != nil)
+    for edit in edits { #expect(try await race(Varied(), form: form, edit, edit) == nil) }
+    #expect(try await race(["zip": "1000"], form: form, { $0["zip"] = "2000" }, { $0["zip"] = "2000" }) != nil)
   }
 
   @Test(arguments: StoredForm.all) func aRangeNeverTurnsAround(form: StoredForm) async throws {
-    #expect(try await race(Varied(), form, { $0.range = 8...9 }, { $0.range = 0...1 }) == nil)
+    #expect(try await race(Varied(), form: form, { $0.range = 8...9 }, { $0.range = 0...1 }) == nil)
   }
 
   @Test func theValuesOfOtherLibrariesAreNotBlended() async throws {

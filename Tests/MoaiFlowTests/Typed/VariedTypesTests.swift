@@ -60,7 +60,7 @@ import Testing
         var wanted = start
         wanted[first.0] = first.1
         wanted[second.0] = second.1
-        let result = try await race(start, form, { $0[first.0] = first.1 }, { $0[second.0] = second.1 })
+        let result = try await race(start, form: form, { $0[first.0] = first.1 }, { $0[second.0] = second.1 })
         #expect(result == (first.0 == second.0 ? nil : wanted))
       }
     }
