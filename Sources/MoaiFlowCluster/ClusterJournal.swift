@@ -1,12 +1,12 @@
 import MoaiCRDT
-public import MoaiFlow
+package import MoaiFlow
 import Synchronization
 
 /// A swarm's journal in an engine that several hubs share.
-public final class ClusterJournal: Journal {
-  public let epoch: Epoch
-  public let pastEpochs: [PastEpoch]
-  public let createdAt: Int64?
+package final class ClusterJournal: Journal {
+  package let epoch: Epoch
+  package let pastEpochs: [PastEpoch]
+  package let createdAt: Int64?
 
   private let swarm: SwarmName
   private let store: any BlobStore
@@ -49,9 +49,9 @@ public final class ClusterJournal: Journal {
     if let reason = end.withLock({ $0 }) { throw reason }
   }
 
-  public func refusal(ofBytes count: Int) -> JournalError? { writer.refusal(ofBytes: count) }
+  package func refusal(ofBytes count: Int) -> JournalError? { writer.refusal(ofBytes: count) }
 
-  public func append(_ entries: [[UInt8]]) async throws(JournalError) -> Appended {
+  package func append(_ entries: [[UInt8]]) async throws(JournalError) -> Appended {
     try check()
     return try await writer.append(entries.map { Frame.Entry(payload: $0) })
   }
@@ -65,7 +65,7 @@ public final class ClusterJournal: Journal {
     }
   }
 
-  public func read(after revision: Revision, entryLimit: Int, byteLimit: Int) async throws(JournalError)
+  package func read(after revision: Revision, entryLimit: Int, byteLimit: Int) async throws(JournalError)
     -> [JournalEntry]
   {
     try check()
@@ -96,15 +96,15 @@ public final class ClusterJournal: Journal {
     }
   }
 
-  public func head() async throws(JournalError) -> Revision {
+  package func head() async throws(JournalError) -> Revision {
     try await head { () async throws(JournalError) in try await tail.reach(nil) }
   }
 
-  public func confirmedHead() async throws(JournalError) -> Revision {
+  package func confirmedHead() async throws(JournalError) -> Revision {
     try await head { () async throws(JournalError) in try await tail.reachConfirmedEnd() }
   }
 
-  public func linearizableHead() async throws(JournalError) -> Revision {
+  package func linearizableHead() async throws(JournalError) -> Revision {
     try await head { () async throws(JournalError) in try await tail.reach(try await writer.barrier()) }
   }
 
@@ -126,12 +126,12 @@ public final class ClusterJournal: Journal {
     return record
   }
 
-  public func horizon() async throws(JournalError) -> Revision {
+  package func horizon() async throws(JournalError) -> Revision {
     let record = try await current().record
     return max(record.floor, record.origin)
   }
 
-  public func wait(after revision: Revision) async throws(JournalError) {
+  package func wait(after revision: Revision) async throws(JournalError) {
     try check()
     func isThere() -> Bool {
       tail.isOver.load(ordering: .acquiring) || tail.place.revision > revision
@@ -140,7 +140,7 @@ public final class ClusterJournal: Journal {
     try check()
   }
 
-  public var neighbours: (any Neighbours)? { store.neighbours(of: epoch) }
+  package var neighbours: (any Neighbours)? { store.neighbours(of: epoch) }
 
   // MARK: Checkpoints
 
@@ -149,7 +149,7 @@ public final class ClusterJournal: Journal {
     refusal.withLock { $0 }.map { "cannot save a checkpoint of swarm \"\(swarm)\", so its log keeps growing: \($0)" }
   }
 
-  public func save(_ checkpoint: CheckpointUpdate) async throws(JournalError) {
+  package func save(_ checkpoint: CheckpointUpdate) async throws(JournalError) {
     do throws(JournalError) {
       try await saveNow(checkpoint)
       refusal.withLock { $0 = nil }
@@ -189,13 +189,13 @@ public final class ClusterJournal: Journal {
     try await merge()
   }
 
-  public func checkpoint() async throws(JournalError) -> CheckpointHeader? { try await checkpoints().last }
+  package func checkpoint() async throws(JournalError) -> CheckpointHeader? { try await checkpoints().last }
 
-  public func checkpoints() async throws(JournalError) -> [CheckpointHeader] {
+  package func checkpoints() async throws(JournalError) -> [CheckpointHeader] {
     try await current().record.checkpoints.map(\.header)
   }
 
-  public func checkpointRecords(
+  package func checkpointRecords(
     of revision: Revision, after position: CheckpointRecord.Position?, limit: Int
   ) async throws(JournalError) -> [CheckpointRecord] {
     try check()
@@ -216,14 +216,14 @@ public final class ClusterJournal: Journal {
   }
 
   /// A run never changes, and stays until its sum with others is written, which takes as long as all records.
-  public var finishesPasses: Bool { true }
+  package var finishesPasses: Bool { true }
 
   /// Whether another process has written the same checkpoint anew meanwhile, or a newer one in its place, and removed what it was made of.
   private func isReplaced(_ checkpoint: SwarmRecord.Checkpoint) async throws(JournalError) -> Bool {
     try await !current().record.checkpoints.contains { $0.runs == checkpoint.runs }
   }
 
-  public func trim(to floor: Revision) async throws(JournalError) {
+  package func trim(to floor: Revision) async throws(JournalError) {
     let record = try await change { record throws(JournalError) in
       var kept = record.kept
       _ = try kept.trim(to: floor)
@@ -236,7 +236,7 @@ public final class ClusterJournal: Journal {
 
   // MARK: Damage
 
-  public func damagedEntry(at revision: Revision) async throws(JournalError) -> DamagedEntry? {
+  package func damagedEntry(at revision: Revision) async throws(JournalError) -> DamagedEntry? {
     let (item, record) = try await item(at: revision)
     guard item.isDamaged, record.replacement(at: revision) == nil else { return nil }
     return DamagedEntry(
@@ -244,7 +244,7 @@ public final class ClusterJournal: Journal {
       problem: "its checksum does not match what is stored")
   }
 
-  public func skip(_ revision: Revision, replacement payload: [UInt8], evenIfIntact: Bool) async throws(JournalError) {
+  package func skip(_ revision: Revision, replacement payload: [UInt8], evenIfIntact: Bool) async throws(JournalError) {
     let (item, known) = try await item(at: revision)
     guard evenIfIntact || (item.isDamaged && known.replacement(at: revision) == nil) else {
       throw .invalid("entry \(revision) is intact, so it cannot be skipped")

@@ -1,4 +1,4 @@
-public import MoaiFlow
+package import MoaiFlow
 import Synchronization
 
 /// Where a store gets its time and its randomness from.
@@ -8,7 +8,7 @@ struct ClusterSource: Sendable {
 }
 
 /// Journals that several hubs write at once, over any engine that has what ``BlobStore`` asks for.
-public final class ClusterStore: JournalStore, SharedNotes, SwarmSharingStore {
+package final class ClusterStore: JournalStore, SharedNotes, SwarmSharingStore {
   package let openSwarms = OpenSwarms()
   let store: any BlobStore
   private let source: ClusterSource
@@ -17,17 +17,17 @@ public final class ClusterStore: JournalStore, SharedNotes, SwarmSharingStore {
   let journals = Mutex<[Epoch: ClusterJournal]>([:])
 
   /// - Parameter random: gives epochs and names; it must not repeat.
-  public init(_ store: any BlobStore, random: @escaping @Sendable () -> UInt64 = { .random(in: 1 ... .max) }) {
+  package init(_ store: any BlobStore, random: @escaping @Sendable () -> UInt64 = { .random(in: 1 ... .max) }) {
     self.store = store
     source = ClusterSource(random: random)
   }
 
-  public var durability: Durability {
+  package var durability: Durability {
     let open = journals.withLock { Array($0.values) }
     return open.lazy.compactMap(\.problem).first.map { .relaxed($0) } ?? store.durability
   }
 
-  public func swarms() async throws(JournalError) -> [SwarmName] {
+  package func swarms() async throws(JournalError) -> [SwarmName] {
     try check()
     let records: [String: BlobRecord]
     do { records = try await store.records() } catch { throw JournalError(error, .default) }
@@ -41,17 +41,17 @@ public final class ClusterStore: JournalStore, SharedNotes, SwarmSharingStore {
     return names.sorted()
   }
 
-  public func create(_ swarm: SwarmName) async throws(JournalError) -> any Journal {
+  package func create(_ swarm: SwarmName) async throws(JournalError) -> any Journal {
     try await restore(swarm, entries: [])
   }
 
-  public func open(_ swarm: SwarmName) async throws(JournalError) -> any Journal {
+  package func open(_ swarm: SwarmName) async throws(JournalError) -> any Journal {
     let (record, _) = try await find(swarm)
     guard let record else { throw .noSuchSwarm(swarm) }
     return await journal(swarm, record)
   }
 
-  public func delete(_ swarm: SwarmName) async throws(JournalError) {
+  package func delete(_ swarm: SwarmName) async throws(JournalError) {
     while true {
       let (found, version) = try await find(swarm)
       guard var record = found else { throw .noSuchSwarm(swarm) }
@@ -70,7 +70,7 @@ public final class ClusterStore: JournalStore, SharedNotes, SwarmSharingStore {
   /// Removes what a crash has left of swarms that were deleted.
   ///
   /// A log without a record stays, whatever it is: the record may be what was lost, and the log all that there is of the swarm.
-  public func finishDeletions() async throws(JournalError) {
+  package func finishDeletions() async throws(JournalError) {
     try check()
     let records: [String: BlobRecord]
     do { records = try await store.records() } catch { throw JournalError(error, .default) }
@@ -83,13 +83,13 @@ public final class ClusterStore: JournalStore, SharedNotes, SwarmSharingStore {
     }
   }
 
-  public func restore(
+  package func restore(
     _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>
   ) async throws(JournalError) -> any Journal {
     try await restore(swarm, checkpoint: checkpoint, entries: entries, after: [])
   }
 
-  public func restore(
+  package func restore(
     _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>, after past: [PastEpoch]
   ) async throws(JournalError) -> any Journal {
     let (found, version) = try await find(swarm)
@@ -131,7 +131,7 @@ public final class ClusterStore: JournalStore, SharedNotes, SwarmSharingStore {
     return await self.journal(swarm, record)
   }
 
-  public func close() async throws(JournalError) {
+  package func close() async throws(JournalError) {
     guard
       !isClosed.withLock({ isClosed in
         defer { isClosed = true }
@@ -146,9 +146,9 @@ public final class ClusterStore: JournalStore, SharedNotes, SwarmSharingStore {
     await store.close()
   }
 
-  public var noteByteLimit: Int { store.blobLimit }
+  package var noteByteLimit: Int { store.blobLimit }
 
-  public func note(_ name: String) async throws(JournalError) -> SharedNote? {
+  package func note(_ name: String) async throws(JournalError) -> SharedNote? {
     try check()
     do { return try await store.record("note/\(name)").map { SharedNote(version: $0.version, bytes: $0.bytes) } } catch
     {
@@ -156,14 +156,14 @@ public final class ClusterStore: JournalStore, SharedNotes, SwarmSharingStore {
     }
   }
 
-  public func replaceNote(_ name: String, at version: UInt64, by bytes: [UInt8]) async throws(JournalError) -> Bool {
+  package func replaceNote(_ name: String, at version: UInt64, by bytes: [UInt8]) async throws(JournalError) -> Bool {
     try check()
     do { return try await store.replace("note/\(name)", at: version, by: bytes) != nil } catch {
       throw JournalError(error, .default)
     }
   }
 
-  public func confirmContact() async throws(JournalError) {
+  package func confirmContact() async throws(JournalError) {
     try check()
     do { try await store.confirmRecords() } catch { throw JournalError(error, .default) }
   }

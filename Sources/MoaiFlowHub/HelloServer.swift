@@ -1,8 +1,8 @@
 import Hummingbird
 
 /// The least that a Hummingbird server does: what a hub's speed is compared with, in one run.
-public enum HelloServer {
-  public static func run(whenListening: @escaping @Sendable (Int) async -> Void) async throws {
+package enum HelloServer {
+  package static func run(whenListening: @escaping @Sendable (Int) async -> Void) async throws {
     let router = Router()
     router.get("/hello") { _, _ in "Hello" }
     let application = Application(

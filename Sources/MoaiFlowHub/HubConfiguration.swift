@@ -42,7 +42,7 @@ public struct HubConfiguration: Sendable {
   public var answerWithin = Duration.milliseconds(SwarmOptions().answerWithin)
   /// Where several hubs share an engine, `retention`, `failureDetection`, `askAfter` and `answerWithin` are the same at all of them: as the
   /// hub says that started last and names them. A hub names what differs from its default, and what stands here.
-  public var namedSettings: Set<HubSetting> = []
+  package var namedSettings: Set<HubSetting> = []
   /// By which those hubs know this one again after a restart, so that it can take back what it has named; nil: the name of the machine.
   public var name: String?
   /// The name of the project, which the dashboard shows.
@@ -62,7 +62,7 @@ public struct HubConfiguration: Sendable {
   public var tokens: TokenFile?
   /// Where a copy of the store stands while it is handed out; nil: the system's folder for temporary files.
   public var scratchFolder: String?
-  /// Copies all swarms into one new file. If nil, the hub makes backups only if its store is a `BackupStore`.
+  /// Copies all swarms into one new file. If nil, the hub makes backups only if its store is a `SQLiteStore`.
   public var writeBackup: (@Sendable (_ store: any JournalStore, _ path: String) async throws(JournalError) -> Void)?
   /// How many bytes the store takes on the disk, if anybody knows.
   public var storedBytes: (@Sendable () -> Int64)?
@@ -72,7 +72,7 @@ public struct HubConfiguration: Sendable {
   /// has no tracer.
   public var traces = false
   /// Whether short requests go past the router, which takes about a quarter of the time of one. Requests that are traced never do.
-  public var hasShortWay = true
+  package var hasShortWay = true
   /// Requests a second that a token may make whose own rate was not given, on average over a second. A busy agent makes tens;
   /// raising it lets one that runs wild take more from the others.
   public var requestsPerSecond = 1_000

@@ -1,10 +1,10 @@
-public import MoaiFlow
+package import MoaiFlow
 import Synchronization
 
 extension SQLiteJournal {
   /// Appends wait for one row of the file at a time, or for what is too large for some. What many checkpoints have changed is put in order
   /// behind that, with appends and the next checkpoints in between.
-  public func save(_ checkpoint: CheckpointUpdate) async throws(JournalError) {
+  package func save(_ checkpoint: CheckpointUpdate) async throws(JournalError) {
     let (last, others) = try await writeAhead(checkpoint)
     func save() async throws(JournalError) -> CheckpointRows.Saved {
       try await file.writer().change { [swarm, path = file.path] transaction in

@@ -1,12 +1,12 @@
-public import MoaiFlow
+package import MoaiFlow
 
 /// One swarm's journal in the file of an ``SQLiteStore``.
 ///
 /// A lone append costs one fsync; appends that arrive while one is under way share the next. A batch is cut at 4,096
 /// entries or 8 MiB. Reads run beside the writer and see whole commits. An entry may have 64 MiB.
-public final class SQLiteJournal: Journal {
+package final class SQLiteJournal: Journal {
   let swarm: SwarmRow
-  public let pastEpochs: [PastEpoch]
+  package let pastEpochs: [PastEpoch]
   let file: OpenFile
   private let overlay = RunOverlay()
 
@@ -16,17 +16,17 @@ public final class SQLiteJournal: Journal {
     self.file = file
   }
 
-  public var epoch: Epoch { swarm.epoch }
-  public var createdAt: Int64? { swarm.createdAt }
-  public var isReadOnly: Bool { file.isReadOnly }
+  package var epoch: Epoch { swarm.epoch }
+  package var createdAt: Int64? { swarm.createdAt }
+  package var isReadOnly: Bool { file.isReadOnly }
 
-  public func append(_ entries: [[UInt8]]) async throws(JournalError) -> Appended {
+  package func append(_ entries: [[UInt8]]) async throws(JournalError) -> Appended {
     guard !entries.isEmpty else { throw .invalid("an append must contain at least one entry") }
     for entry in entries { try EntryRows.checkSize(entry) }
     return try await file.writer().append(entries, to: swarm)
   }
 
-  public func read(
+  package func read(
     after revision: Revision, entryLimit: Int, byteLimit: Int
   ) async throws(JournalError) -> [JournalEntry] {
     guard revision >= 0 else { throw .invalid("a revision must be 0 or more, not \(revision)") }
@@ -44,21 +44,21 @@ public final class SQLiteJournal: Journal {
     }
   }
 
-  public func head() async throws(JournalError) -> Revision {
+  package func head() async throws(JournalError) -> Revision {
     if let known = try file.knownHead(of: swarm) { return known }
     _ = try await file.settle()
     return try await file.read { [swarm] db in try EntryRows.wholeTail(of: swarm, in: db).head }
   }
 
-  public func horizon() async throws(JournalError) -> Revision {
+  package func horizon() async throws(JournalError) -> Revision {
     try await file.read { [swarm] db in try EntryRows.horizon(of: swarm, in: db).head }
   }
 
-  public func checkpoint() async throws(JournalError) -> CheckpointHeader? {
+  package func checkpoint() async throws(JournalError) -> CheckpointHeader? {
     try await checkpoints().last
   }
 
-  public func checkpoints() async throws(JournalError) -> [CheckpointHeader] {
+  package func checkpoints() async throws(JournalError) -> [CheckpointHeader] {
     try await file.read { [swarm, path = file.path] db in
       _ = try CheckpointRows.kept(of: swarm, path: path, in: db)
       _ = try EntryRows.wholeTail(of: swarm, in: db)
@@ -66,7 +66,7 @@ public final class SQLiteJournal: Journal {
     }
   }
 
-  public func checkpointRecords(
+  package func checkpointRecords(
     of revision: Revision, after position: CheckpointRecord.Position?, limit: Int
   ) async throws(JournalError) -> [CheckpointRecord] {
     try await file.read { [swarm, path = file.path, overlay] db in
@@ -84,7 +84,7 @@ public final class SQLiteJournal: Journal {
     }
   }
 
-  public func trim(to floor: Revision) async throws(JournalError) {
+  package func trim(to floor: Revision) async throws(JournalError) {
     try await moveHorizon(to: floor)
     // The horizon has moved; what cannot be removed now is removed later.
     try? await settleRuns()
@@ -98,11 +98,11 @@ public final class SQLiteJournal: Journal {
     }
   }
 
-  public func damagedEntry(at revision: Revision) async throws(JournalError) -> DamagedEntry? {
+  package func damagedEntry(at revision: Revision) async throws(JournalError) -> DamagedEntry? {
     try await file.read { [swarm] db in try EntryRows.damagedEntry(at: revision, of: swarm, in: db) }
   }
 
-  public func skip(
+  package func skip(
     _ revision: Revision, replacement payload: [UInt8], evenIfIntact: Bool
   ) async throws(JournalError) {
     try EntryRows.checkSize(payload)

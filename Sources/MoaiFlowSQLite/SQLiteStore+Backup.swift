@@ -19,7 +19,7 @@ public struct SQLiteBackup: Sendable, Hashable {
 }
 
 extension SQLiteStore: BackupStore {
-  public func writeBackup(to path: String) async throws(JournalError) {
+  package func writeBackup(to path: String) async throws(JournalError) {
     _ = try await backup(to: path)
   }
 

@@ -138,7 +138,7 @@ public final class SQLiteStore: JournalStore, SwarmSharingStore {
 
   /// SQLite's own check of the whole file: what is wrong with its pages and indexes, at most 100 findings, none if all is
   /// well. It reads everything; the entries' checksums are checked by reading them.
-  public func integrityProblems() async throws(JournalError) -> [String] {
+  package func integrityProblems() async throws(JournalError) -> [String] {
     try await file.read { db in
       try String.fetchAll(db, sql: "PRAGMA integrity_check(100)").filter { $0 != "ok" }
     }

@@ -68,7 +68,7 @@ extension UTF8String: CustomStringConvertible {
 
 /// Orders two strings by their UTF-8 bytes: negative, zero or positive like `memcmp`.
 @inlinable
-public func compareUTF8(_ left: String, _ right: String) -> Int {
+package func compareUTF8(_ left: String, _ right: String) -> Int {
   let fast = left.utf8.withContiguousStorageIfAvailable { leftBytes in
     right.utf8.withContiguousStorageIfAvailable { rightBytes in
       compareBytes(UnsafeRawBufferPointer(leftBytes), UnsafeRawBufferPointer(rightBytes))
@@ -89,7 +89,7 @@ public func compareUTF8(_ left: String, _ right: String) -> Int {
 
 /// Orders two byte runs: by their common prefix, then the shorter first.
 @inlinable
-public func compareBytes(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Int {
+package func compareBytes(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Int {
   let shared = min(left.count, right.count)
   var index = 0
   while index + 8 <= shared {

@@ -53,10 +53,6 @@ public struct LWWMap<Key: Hashable & Sendable, Value: Equatable & Sendable>: Cau
   @inlinable
   public var isEmpty: Bool { presentCount == 0 }
 
-  /// The number of keys that only remember that they were removed.
-  @inlinable
-  public var tombstoneCount: Int { entries.count - presentCount }
-
   @inlinable
   public var context: CausalContext { seen }
 

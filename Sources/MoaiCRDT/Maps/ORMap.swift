@@ -1,9 +1,8 @@
 /// A map whose fields are lattices over dots, and in which a write survives a remove that had not seen it (Almeida,
 /// Shoker, Baquero 2018, section 7.4.4; rule §4.2).
 ///
-/// With ``DotFun`` as field every key is a multi-value register, written with ``put(_:forKey:dot:)``; with ``DotSet`` an
-/// add-wins flag; with ``DotMap`` a map again, changed through ``update(_:_:)``. All fields share the context of the
-/// map. Keys iterate in no particular order.
+/// With ``DotFun`` as field every key is a multi-value register, written with ``put(_:forKey:dot:)``. All fields
+/// share the context of the map. Keys iterate in no particular order.
 public struct ORMap<Key: Hashable & Sendable, Field: DotStore>: CausalLattice {
   @usableFromInline var state: Causal<DotMap<Key, Field>>
 
@@ -55,7 +54,7 @@ public struct ORMap<Key: Hashable & Sendable, Field: DotStore>: CausalLattice {
   /// dots that the context does not contain.
   @inlinable
   @discardableResult
-  public mutating func update<Failure: Error>(
+  package mutating func update<Failure: Error>(
     _ key: Key, _ change: (Causal<Field>) throws(Failure) -> Causal<Field>
   ) throws(Failure) -> Self {
     let delta = try change(Causal(unchecked: state.store[key] ?? Field(), state.context))
@@ -77,7 +76,7 @@ public struct ORMap<Key: Hashable & Sendable, Field: DotStore>: CausalLattice {
   /// The same without anything about one replica: neither its writes, nor that some of them are gone. For a replica that
   /// knows better than others what it wrote. O(n) of its writes.
   @inlinable
-  public func ignoring(_ replica: ReplicaID) -> Self {
+  package func ignoring(_ replica: ReplicaID) -> Self {
     var others = self
     others.ignore(replica)
     return others

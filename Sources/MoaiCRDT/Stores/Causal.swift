@@ -2,26 +2,27 @@
 ///
 /// ``MVRegister``, ``ORSet`` and ``ORMap`` are this over different stores. There are no tombstones: a write that is in
 /// the context and not in the store has been overwritten or removed.
+@usableFromInline
 @frozen
-public struct Causal<Store: DotStore>: CausalLattice {
+package struct Causal<Store: DotStore>: CausalLattice {
   @usableFromInline var storedStore: Store
   @usableFromInline var storedContext: CausalContext
 
   @inlinable
-  public var store: Store { storedStore }
+  package var store: Store { storedStore }
 
   @inlinable
-  public var context: CausalContext { storedContext }
+  package var context: CausalContext { storedContext }
 
   @inlinable
-  public init() {
+  package init() {
     storedStore = Store()
     storedContext = CausalContext()
   }
 
   /// - Precondition: `context` contains every dot of `store`. Checked in debug builds.
   @inlinable
-  public init(store: Store, context: CausalContext) {
+  package init(store: Store, context: CausalContext) {
     storedStore = store
     storedContext = context
     assert(checkInvariants().isEmpty, "\(checkInvariants())")
@@ -35,7 +36,7 @@ public struct Causal<Store: DotStore>: CausalLattice {
 
   /// O(log n) per range of the context of the smaller one and O(1) per write in it, for the stores of this library.
   @inlinable
-  public mutating func merge(_ other: Self) {
+  package mutating func merge(_ other: Self) {
     // Either way comes to the same.
     if other.storedStore.knownCount > 8 * storedStore.knownCount + 64 {
       let small = self
@@ -53,7 +54,7 @@ public struct Causal<Store: DotStore>: CausalLattice {
   /// was ever overwritten or removed, the cost is what changed. Replicas in steady contact do better by keeping the
   /// deltas that the operations return, merged, until they are acknowledged.
   @inlinable
-  public func delta(since seen: CausalContext) -> Self {
+  package func delta(since seen: CausalContext) -> Self {
     var lacking = Store()
     lacking.join(storedStore, seen: seen, otherSeen: CausalContext())
     let kept = storedStore.dots(in: seen)
@@ -76,7 +77,8 @@ public struct Causal<Store: DotStore>: CausalLattice {
 
 extension Causal {
   /// What is broken, in words; empty when nothing is.
-  public func checkInvariants() -> [String] {
+  @usableFromInline
+  package func checkInvariants() -> [String] {
     var broken = store.checkInvariants() + context.checkInvariants()
     store.forEachDot { dot in
       if !context.contains(dot) { broken.append("the context lacks \(dot)") }

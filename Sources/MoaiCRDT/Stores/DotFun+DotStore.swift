@@ -47,22 +47,24 @@ extension DotFun: BinaryDotStore where Value: BinaryValue {
 }
 
 /// The value of a write that says nothing but "here": what a set keeps under the dot of each add.
+@usableFromInline
 @frozen
-public struct Presence: Hashable, Sendable {
+package struct Presence: Hashable, Sendable {
   @inlinable
-  public init() {}
+  package init() {}
 }
 
 extension Presence: BinaryValue {
   /// No bytes.
   @inlinable
-  public func encode(after previous: Presence?, into writer: inout ByteWriter) {}
+  package func encode(after previous: Presence?, into writer: inout ByteWriter) {}
 
   @inlinable
-  public init(
+  package init(
     after previous: Presence?, from reader: inout ByteReader, field: String, limits: DecodingLimits
   ) throws(DecodingFailure) {}
 }
 
 /// Dots alone.
-public typealias DotSet = DotFun<Presence>
+@usableFromInline
+package typealias DotSet = DotFun<Presence>

@@ -86,7 +86,7 @@ public struct DotFun<Value: Sendable>: Sendable {
 
   /// Adds the write, or replaces the value of a write of the same dot.
   @inlinable
-  public mutating func insert(_ dot: Dot, _ value: Value) {
+  package mutating func insert(_ dot: Dot, _ value: Value) {
     // Moved out, since an array that has two owners is copied.
     switch exchange(&storage, with: .none) {
     case .none:
@@ -112,7 +112,7 @@ public struct DotFun<Value: Sendable>: Sendable {
   /// Removes the writes that `isRemoved` picks and returns them, in dot order.
   @inlinable
   @discardableResult
-  public mutating func removeAll(where isRemoved: (Dot, Value) throws -> Bool) rethrows -> [Element] {
+  package mutating func removeAll(where isRemoved: (Dot, Value) throws -> Bool) rethrows -> [Element] {
     switch storage {
     case .none:
       return []
@@ -138,7 +138,7 @@ public struct DotFun<Value: Sendable>: Sendable {
   /// Removes the write of `dot` and returns its value; nil if it is not there.
   @inlinable
   @discardableResult
-  public mutating func removeValue(of dot: Dot) -> Value? {
+  package mutating func removeValue(of dot: Dot) -> Value? {
     switch storage {
     case .one(let only, let value) where only == dot:
       storage = .none

@@ -1,14 +1,14 @@
 extension DotMap: DotStore {
   @inlinable
-  public var knownCount: Int { dotCount }
+  package var knownCount: Int { dotCount }
 
   @inlinable
-  public func contains(_ dot: Dot) -> Bool {
+  package func contains(_ dot: Dot) -> Bool {
     log.slot(of: dot).map { stores[$0].contains(dot) } ?? false
   }
 
   @inlinable
-  public func forEachDot(_ body: (Dot) -> Void) {
+  package func forEachDot(_ body: (Dot) -> Void) {
     for line in log.lines {
       for entry in line.entries {
         let dot = Dot(line.replica, entry.number)
@@ -28,20 +28,20 @@ extension DotMap: DotStore {
   }
 
   @inlinable
-  public mutating func remove(_ dot: Dot) {
+  package mutating func remove(_ dot: Dot) {
     guard let slot = log.slot(of: dot) else { return }
     drop(dot, slot: slot)
     sweepIfNeeded()
   }
 
   @inlinable
-  public mutating func adopt(_ dot: Dot, from other: Self) {
+  package mutating func adopt(_ dot: Dot, from other: Self) {
     guard let otherSlot = other.log.slot(of: dot), other.stores[otherSlot].contains(dot) else { return }
     adopt(dot, from: other, otherSlot: otherSlot, line: log.makeLine(of: dot.replica))
   }
 
   @inlinable
-  public func agrees(with other: Self, at dot: Dot) -> Bool {
+  package func agrees(with other: Self, at dot: Dot) -> Bool {
     switch (log.slot(of: dot), other.log.slot(of: dot)) {
     case (nil, nil):
       return true
@@ -57,7 +57,7 @@ extension DotMap: DotStore {
   }
 
   @inlinable
-  public mutating func join(_ other: Self, seen context: CausalContext, otherSeen otherContext: CausalContext) {
+  package mutating func join(_ other: Self, seen context: CausalContext, otherSeen otherContext: CausalContext) {
     for range in otherContext.ranges {
       if let line = log.line(of: range.replica) { dropWhatIsGone(in: range, line: line, from: other) }
     }
@@ -105,7 +105,7 @@ extension DotMap: DotStore {
   /// O(log n) per run of numbers without a removed write among them, as long as nothing was removed since the last
   /// sweep; else O(n) in the writes of the replicas in `context`.
   @inlinable
-  public func dots(in context: CausalContext) -> CausalContext {
+  package func dots(in context: CausalContext) -> CausalContext {
     var found: [DotRange] = []
     for range in context.ranges {
       guard let line = log.line(of: range.replica) else { continue }

@@ -1,7 +1,8 @@
 extension DotMap: BinaryDotStore where Key: BinaryValue, Store: BinaryDotStore {
   /// The key of the last write, where it was put, and what the stores need.
+  @usableFromInline
   @frozen
-  public struct Previous: Sendable {
+  package struct Previous: Sendable {
     @usableFromInline var key: Key?
     /// A hint: another map may have read the last write.
     @usableFromInline var slot = 0
@@ -15,10 +16,10 @@ extension DotMap: BinaryDotStore where Key: BinaryValue, Store: BinaryDotStore {
   }
 
   @inlinable
-  public static var nothingPrevious: Previous { Previous(key: nil, inner: Store.nothingPrevious) }
+  package static var nothingPrevious: Previous { Previous(key: nil, inner: Store.nothingPrevious) }
 
   @inlinable
-  public func encodeWrite(_ dot: Dot, after previous: inout Previous, into writer: inout ByteWriter) {
+  package func encodeWrite(_ dot: Dot, after previous: inout Previous, into writer: inout ByteWriter) {
     guard let slot = log.slot(of: dot) else { preconditionFailure("\(dot) is not in the store") }
     let key = table.keys[slot]
     key.encode(after: previous.key, into: &writer)
@@ -27,14 +28,14 @@ extension DotMap: BinaryDotStore where Key: BinaryValue, Store: BinaryDotStore {
   }
 
   @inlinable
-  public mutating func expectWrites(_ count: Int, of replica: ReplicaID) {
+  package mutating func expectWrites(_ count: Int, of replica: ReplicaID) {
     guard count > 0 else { return }
     let line = log.makeLine(of: replica)
     log.lines[line].entries.reserveCapacity(count)
   }
 
   @inlinable
-  public mutating func decodeWrite(
+  package mutating func decodeWrite(
     _ dot: Dot, after previous: inout Previous, from reader: inout ByteReader, limits: DecodingLimits
   ) throws(DecodingFailure) {
     // Taken out, since it would be copied.

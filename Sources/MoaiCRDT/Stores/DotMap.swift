@@ -4,8 +4,9 @@
 /// Stores may be dot maps again. Finding a key is O(1); so is finding a write. Joining costs O(log n) per range of the
 /// other's context and O(1) per write in it: a small delta is cheap however large the map is. Keys iterate in no
 /// particular order.
+@usableFromInline
 @frozen
-public struct DotMap<Key: Hashable & Sendable, Store: DotStore>: Sendable {
+package struct DotMap<Key: Hashable & Sendable, Store: DotStore>: Sendable {
   @usableFromInline var table: KeyTable<Key>
   /// By slot; empty for a free slot.
   @usableFromInline var stores: [Store]
@@ -15,7 +16,7 @@ public struct DotMap<Key: Hashable & Sendable, Store: DotStore>: Sendable {
   @usableFromInline var dotCount: Int
 
   @inlinable
-  public init() {
+  package init() {
     table = KeyTable()
     stores = []
     log = DotLog()
@@ -24,7 +25,7 @@ public struct DotMap<Key: Hashable & Sendable, Store: DotStore>: Sendable {
 
   /// A map with one key.
   @inlinable
-  public init(_ key: Key, _ store: Store) {
+  package init(_ key: Key, _ store: Store) {
     self.init()
     guard !store.isEmpty else { return }
     let slot = makeSlot(key, mark: KeyTable<Key>.mark(of: key))
@@ -37,26 +38,26 @@ public struct DotMap<Key: Hashable & Sendable, Store: DotStore>: Sendable {
 
   /// The number of keys.
   @inlinable
-  public var count: Int { table.count }
+  package var count: Int { table.count }
 
   @inlinable
-  public var isEmpty: Bool { table.count == 0 }
+  package var isEmpty: Bool { table.count == 0 }
 
   /// What is under `key`, nil if nothing is.
   @inlinable
-  public subscript(key: Key) -> Store? {
+  package subscript(key: Key) -> Store? {
     table.slot(of: key, mark: KeyTable<Key>.mark(of: key)).map { stores[$0] }
   }
 
   /// Calls `body` with every key and its store, in no particular order.
   @inlinable
-  public func forEach(_ body: (Key, Store) throws -> Void) rethrows {
+  package func forEach(_ body: (Key, Store) throws -> Void) rethrows {
     for slot in stores.indices where table.marks[slot] != 0 { try body(table.keys[slot], stores[slot]) }
   }
 
   /// The keys, in no particular order.
   @inlinable
-  public var keys: [Key] {
+  package var keys: [Key] {
     stores.indices.filter { table.marks[$0] != 0 }.map { table.keys[$0] }
   }
 
@@ -110,7 +111,7 @@ public struct DotMap<Key: Hashable & Sendable, Store: DotStore>: Sendable {
 extension DotMap: Equatable {
   /// O(n) in the number of writes.
   @inlinable
-  public static func == (left: Self, right: Self) -> Bool {
+  package static func == (left: Self, right: Self) -> Bool {
     guard left.dotCount == right.dotCount, left.count == right.count else { return false }
     for line in left.log.lines {
       for entry in line.entries {
@@ -124,7 +125,8 @@ extension DotMap: Equatable {
 }
 
 extension DotMap {
-  public func checkInvariants() -> [String] {
+  @usableFromInline
+  package func checkInvariants() -> [String] {
     var broken = table.checkInvariants() + log.checkInvariants()
     if stores.count != table.keys.count { broken.append("\(stores.count) stores, \(table.keys.count) slots") }
     var found = 0

@@ -1,7 +1,7 @@
 import MoaiCRDT
 
 /// What may be asked about the agents of a swarm (rules §7.1, §7.4).
-public enum AgentCommand: Sendable, Hashable {
+package enum AgentCommand: Sendable, Hashable {
   /// Begins an agent's next incarnation. What is not given stays as the last one had it.
   case register(AgentID, AgentProfile.Change)
   /// The agent leaves: it is no member any more.
@@ -16,7 +16,7 @@ public enum AgentCommand: Sendable, Hashable {
 }
 
 extension AgentCommand {
-  public var agent: AgentID {
+  package var agent: AgentID {
     switch self {
     case .register(let agent, _), .unregister(let agent), .fail(let agent, _, _), .recover(let agent, _),
       .acknowledge(let agent, _):

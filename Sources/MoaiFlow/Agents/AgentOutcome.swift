@@ -1,7 +1,7 @@
 import MoaiCRDT
 
 /// The answer to a command about agents that was applied.
-public enum AgentOutcome: Sendable, Hashable {
+package enum AgentOutcome: Sendable, Hashable {
   /// `isNew`: it was no member before.
   case registered(incarnation: Revision, isNew: Bool)
   case unregistered

@@ -64,7 +64,7 @@ extension AgentProfile.Change {
   static let weights: ClosedRange<Int64> = 0...1_000_000_000
   static let capacities: ClosedRange<Int64> = 0...10_000
   /// In milliseconds: a day at most.
-  public static let intervals: ClosedRange<Int64> = 100...86_400_000
+  package static let intervals: ClosedRange<Int64> = 100...86_400_000
   static let keyBytes = 32
   static let metadataBytes = 16 << 10
 

@@ -149,13 +149,13 @@ public struct AgentPresence: Sendable {
 /// The news about a swarm's agents, as they come: what entries did to them, and what has become of their health.
 ///
 /// A reader that is too slow ends with `.busy`; who then lists the agents has missed nothing.
-public struct AgentFeed: AsyncSequence, Sendable {
-  public typealias Element = AgentNews
-  public typealias Failure = SwarmError
+package struct AgentFeed: AsyncSequence, Sendable {
+  package typealias Element = AgentNews
+  package typealias Failure = SwarmError
 
   let swarm: Swarm
 
-  public struct Iterator: AsyncIteratorProtocol {
+  package struct Iterator: AsyncIteratorProtocol {
     let swarm: Swarm
     private var mailbox: AgentMailbox?
     private var ready: ArraySlice<AgentNews> = []
@@ -164,7 +164,7 @@ public struct AgentFeed: AsyncSequence, Sendable {
       self.swarm = swarm
     }
 
-    public mutating func next(
+    package mutating func next(
       isolation actor: isolated (any Actor)?
     ) async throws(SwarmError) -> AgentNews? {
       if mailbox == nil { mailbox = await swarm.watchAgents() }
@@ -183,7 +183,7 @@ public struct AgentFeed: AsyncSequence, Sendable {
     }
   }
 
-  public func makeAsyncIterator() -> Iterator { Iterator(swarm: swarm) }
+  package func makeAsyncIterator() -> Iterator { Iterator(swarm: swarm) }
 }
 
 extension Swarm {
@@ -191,7 +191,7 @@ extension Swarm {
   public nonisolated var agents: HeartbeatMonitor { HeartbeatMonitor(connection: self) }
 
   /// The news about agents from the first call of the iterator on.
-  public nonisolated var agentNews: AgentFeed { AgentFeed(swarm: self) }
+  package nonisolated var agentNews: AgentFeed { AgentFeed(swarm: self) }
 
   /// Sees to what time alone brings until the calling task is cancelled: whoever is silent for too long is declared failed, and votes,
   /// questions and leases end whose time is over. A hub does this by itself.

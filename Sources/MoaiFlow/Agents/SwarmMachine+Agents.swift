@@ -1,7 +1,7 @@
 import MoaiCRDT
 
 /// What somebody who watches a swarm's agents is told.
-public enum AgentNews: Sendable, Hashable {
+package enum AgentNews: Sendable, Hashable {
   /// What entries did, in their order, up to a cursor from which a watcher can go on.
   case event(AgentEvent, Cursor)
   /// What has become of the health of some, as this process sees it.

@@ -11,7 +11,7 @@ public struct CatchUpPage: Sendable, Hashable {
   public let isIncomplete: Bool
 
   /// Bytes of one answer. Below that an item might not fit; raising it fills the context of whoever reads.
-  public static let byteRange = 4_096...1_048_576
+  package static let byteRange = 4_096...1_048_576
   public static let defaultBytes = 16 << 10
 }
 

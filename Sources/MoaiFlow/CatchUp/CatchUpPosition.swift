@@ -1,7 +1,7 @@
 import MoaiCRDT
 
 /// How far an agent has read what concerns it (rule §5.5): the last thing that it was shown, of each kind.
-public struct CatchUpPosition: Sendable, Hashable {
+package struct CatchUpPosition: Sendable, Hashable {
   /// What an agent is shown, the most urgent first.
   enum Kind: Int, CaseIterable {
     case leases, outcomes, votes, messages, agents, keys

@@ -1,8 +1,7 @@
 import MoaiCRDT
 
 /// What may be asked about proposals (rules §8.1 to §8.5). Author: who proposes or votes; `journal` where nobody does.
-@nonexhaustive(warn)
-public enum ConsensusCommand: Sendable, Hashable {
+package enum ConsensusCommand: Sendable, Hashable {
   /// Opens a proposal with what is written on its approval. `proposed`: the value that it proposes for its subject, where it
   /// has a fallback.
   case propose(ProposalSpecification, writes: [KeyWrite], proposed: StateValue?)

@@ -1,7 +1,7 @@
 import MoaiCRDT
 
 /// The answer to a command about proposals that was applied.
-public enum ConsensusOutcome: Sendable, Hashable {
+package enum ConsensusOutcome: Sendable, Hashable {
   case proposed(ProposalID)
   /// The vote counts; how the proposal stands with it.
   case voted(ProposalID, ProposalStanding)
@@ -9,11 +9,11 @@ public enum ConsensusOutcome: Sendable, Hashable {
 }
 
 /// How a proposal stands after an entry.
-public enum ProposalStanding: Sendable, Hashable {
+package enum ProposalStanding: Sendable, Hashable {
   case open(Tally)
   case decided(Verdict)
 
-  public var tally: Tally {
+  package var tally: Tally {
     switch self {
     case .open(let tally): tally
     case .decided(let verdict): verdict.tally
@@ -21,7 +21,7 @@ public enum ProposalStanding: Sendable, Hashable {
   }
 
   /// Nil: it is open.
-  public var verdict: Verdict? { if case .decided(let verdict) = self { verdict } else { nil } }
+  package var verdict: Verdict? { if case .decided(let verdict) = self { verdict } else { nil } }
 }
 
 /// What a proposal came to, and what became of what it writes (rules §8.2, §8.5).

@@ -54,7 +54,7 @@ public struct ProposalSpecification: Sendable, Hashable {
 
 extension ProposalSpecification {
   /// Milliseconds, up to 30 days. Raising it makes proposals stay open that nobody remembers.
-  public static let timeoutRange: ClosedRange<Int64> = 1...2_592_000_000
+  package static let timeoutRange: ClosedRange<Int64> = 1...2_592_000_000
   /// Raising it costs memory and time of every proposal to all.
   static let electorateLimit = 10_000
   static let faultRange = 0...3_333

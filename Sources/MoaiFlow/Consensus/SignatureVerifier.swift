@@ -18,16 +18,16 @@ public protocol BallotSigner: Sendable {
 }
 
 /// What an agent signs when it votes: everything that makes the vote one on this proposal and no other.
-public struct SignedBallot: Sendable, Hashable {
-  public let swarm: SwarmName
+package struct SignedBallot: Sendable, Hashable {
+  package let swarm: SwarmName
   /// With the epoch in which it was opened.
-  public let proposal: ProposalID
-  public let agent: AgentID
-  public let choice: Choice
+  package let proposal: ProposalID
+  package let agent: AgentID
+  package let choice: Choice
   /// The SHA-256 hash of ``ProposalStatus/signedContent``.
-  public let contentHash: [UInt8]
+  package let contentHash: [UInt8]
 
-  public init(swarm: SwarmName, proposal: ProposalID, agent: AgentID, choice: Choice, contentHash: [UInt8]) {
+  package init(swarm: SwarmName, proposal: ProposalID, agent: AgentID, choice: Choice, contentHash: [UInt8]) {
     self.swarm = swarm
     self.proposal = proposal
     self.agent = agent
@@ -37,7 +37,7 @@ public struct SignedBallot: Sendable, Hashable {
 
   /// The bytes that are signed: canonical JSON (rule §2.1) of `{agent_id, hash, proposal, swarm, vote}`, with the hash in
   /// hexadecimal digits.
-  public var message: [UInt8] {
+  package var message: [UInt8] {
     let hash = contentHash.map { byte in
       let digits = String(byte, radix: 16)
       return digits.count == 1 ? "0" + digits : digits

@@ -14,7 +14,7 @@ public struct Threshold: Sendable, Hashable {
   /// All.
   public static let unanimous = Threshold(1, 1)
 
-  public static let denominators: ClosedRange<Int64> = 1...1_000_000
+  package static let denominators: ClosedRange<Int64> = 1...1_000_000
 
   private init(_ numerator: Int64, _ denominator: Int64, isExclusive: Bool = false) {
     self.numerator = numerator

@@ -2,9 +2,8 @@ package import MoaiCRDT
 
 /// What an entry asks for, in the form that applies without history: one case per facet.
 ///
-/// Released programs can switch over all cases, so it gains no more. The tags in the binary form never change.
-@nonexhaustive(warn)
-public enum Command: Sendable, Hashable {
+/// The tags in the binary form never change.
+package enum Command: Sendable, Hashable {
   case state(StateCommand)
   // The others are indirect: each entry would be as large as the largest of them.
   indirect case settings(SettingsCommand)

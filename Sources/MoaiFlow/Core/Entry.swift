@@ -4,13 +4,13 @@ import MoaiCRDT
 ///
 /// The engine adds the revision and the time of the append. The entry holds everything that applying it needs, so every
 /// hub and every replay gets the same result.
-public struct Entry: Sendable, Hashable {
-  public let author: AgentID
+package struct Entry: Sendable, Hashable {
+  package let author: AgentID
   /// The host that acted for the author, if any.
-  public let via: AgentID?
-  public let id: CommandID
+  package let via: AgentID?
+  package let id: CommandID
   /// A hash of the submitted request. Reusing a command ID for another request is the caller's error.
-  public let requestHash: UInt64
+  package let requestHash: UInt64
   package let action: Action
   /// Selects the rules by which the entry applies, so that later changes to the rules cannot change a replay.
   package private(set) var version: UInt64
@@ -26,9 +26,9 @@ public struct Entry: Sendable, Hashable {
 
   /// The entry's command. A recorded conflict appears as a write that changes nothing, and a command about copies as a
   /// tick.
-  public var command: Command { action.releasedCommand }
+  package var command: Command { action.releasedCommand }
 
-  public init(author: AgentID, via: AgentID? = nil, id: CommandID, requestHash: UInt64, command: Command) {
+  package init(author: AgentID, via: AgentID? = nil, id: CommandID, requestHash: UInt64, command: Command) {
     self.init(
       author: author, via: via, id: id, requestHash: requestHash, command: command, version: command.version)
   }

@@ -1,4 +1,4 @@
-public import MoaiCRDT
+package import MoaiCRDT
 
 // The bytes of an entry, and the versions that they can have (`docs/internals/Encoding.md`, "Entries").
 extension Entry {
@@ -39,7 +39,7 @@ extension Entry {
   static let frameBytes = 336
 
   /// The bytes that the journal stores.
-  public func encoded() -> [UInt8] {
+  package func encoded() -> [UInt8] {
     var writer = ByteWriter(reservingCapacity: 96)
     if let sentAt {
       writer.varint(Entry.stampedVersion)
@@ -71,7 +71,7 @@ extension Entry {
   }
 
   /// Reads the bytes of ``encoded()``. For any other bytes, the error names the field and the offset.
-  public init(decoding bytes: [UInt8]) throws(DecodingFailure) {
+  package init(decoding bytes: [UInt8]) throws(DecodingFailure) {
     var reader = ByteReader(bytes)
     var version = try reader.varint("entry.version")
     var sentAt: Int64?

@@ -1,7 +1,7 @@
-public import MoaiCRDT
+package import MoaiCRDT
 
 /// What the journal's keeper asks: about the journal itself, not about what agents share.
-public enum JournalCommand: Sendable, Hashable {
+package enum JournalCommand: Sendable, Hashable {
   /// Moves the horizon to `to`: what lies before it can no longer be asked for (rule §4.3). Author: `journal`.
   case trim(to: Revision)
   /// Lets journal time pass, so that what is due happens although nobody writes. Author: `journal`.
@@ -14,17 +14,17 @@ public enum JournalCommand: Sendable, Hashable {
 }
 
 /// What an operator has given up.
-public struct SkippedEntry: Sendable, Hashable {
+package struct SkippedEntry: Sendable, Hashable {
   /// Bytes of a reason at most.
-  public static let reasonLimit = 1_024
+  package static let reasonLimit = 1_024
 
   /// A hash of the bytes that stood there; nil: there were none.
-  public let hash: UInt64?
+  package let hash: UInt64?
   /// Why it was skipped, for whoever reads the log later.
-  public let reason: UTF8String
+  package let reason: UTF8String
 
   /// `reason`: cut to ``reasonLimit`` bytes.
-  public init(hash: UInt64?, reason: String) {
+  package init(hash: UInt64?, reason: String) {
     self.hash = hash
     var cut = reason
     while cut.utf8.count > SkippedEntry.reasonLimit { cut.removeLast() }

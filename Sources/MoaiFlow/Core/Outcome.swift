@@ -3,14 +3,13 @@ import MoaiCRDT
 /// What came of a command. A caller gets it when its entry is durable and applied.
 public struct Outcome: Sendable, Hashable {
   /// The revision of the entry; 0 for a refusal that needed no entry because it can never become acceptance again.
-  public let revision: Revision
+  package let revision: Revision
   /// Whether this is the first outcome, answered again to a repeated command id.
-  public internal(set) var isRepeat: Bool
-  public let result: Result
+  package internal(set) var isRepeat: Bool
+  package let result: Result
 
   // What is large and seldom is indirect: each outcome would be as large, and is copied several times on its way to the caller.
-  @nonexhaustive(warn)
-  public enum Result: Sendable, Hashable {
+  package enum Result: Sendable, Hashable {
     case state(StateOutcome)
     case settings
     case journal
@@ -80,7 +79,7 @@ extension Outcome {
   ]
 
   /// `{result: "applied" | "refused", revision, keys?, refusal?, repeated?}`.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     fields.add("revision", integer: revision)
     if isRepeat { fields.add("repeated", true) }

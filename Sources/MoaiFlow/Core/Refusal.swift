@@ -72,7 +72,7 @@ extension Refusal {
   ]
 
   /// `{code, detail, …}`.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     fields.add("code", text: code)
     fields.add("detail", text: description)

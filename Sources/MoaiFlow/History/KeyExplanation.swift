@@ -2,15 +2,15 @@ public import MoaiCRDT
 
 /// Asks why a key's value is what it is (rule §6.1).
 public struct ExplanationQuery: Sendable, Hashable {
-  public var key: StateKey
+  package var key: StateKey
   /// One field of a map or element of a set; nil: all of the value.
-  public var part: KeyExplanation.Part?
+  package var part: KeyExplanation.Part?
   /// Parts that are explained at most, and agents of a counter.
-  public var limit: Int
+  package var limit: Int
   /// If set, the explanation has only the ``KeyExplanation/authors`` at and below this path.
-  public var path: DocumentPath?
+  package var path: DocumentPath?
 
-  public init(_ key: StateKey, part: KeyExplanation.Part? = nil, limit: Int = 100) {
+  package init(_ key: StateKey, part: KeyExplanation.Part? = nil, limit: Int = 100) {
     self.key = key
     self.part = part
     self.limit = limit

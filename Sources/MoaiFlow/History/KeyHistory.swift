@@ -2,17 +2,17 @@ public import MoaiCRDT
 
 /// Asks who changed a key, when, and how (rule §6.1).
 public struct HistoryQuery: Sendable, Hashable {
-  public var key: StateKey
+  package var key: StateKey
   /// Changes in one page at most; those of one entry stay together. A page also ends after some 4 MiB.
-  public var limit: Int
+  package var limit: Int
   /// Only changes before this revision; nil: from the newest on.
-  public var before: RevisionReference?
+  package var before: RevisionReference?
   /// If true, a document write has only its patch. That avoids rebuilding the values for its content.
-  public var asPatches = false
+  package var asPatches = false
   /// Whether a run of one agent's typing or streaming is one change. It needs ``asPatches``.
   package var combinesRuns = false
 
-  public init(_ key: StateKey, limit: Int = 50, before: RevisionReference? = nil) {
+  package init(_ key: StateKey, limit: Int = 50, before: RevisionReference? = nil) {
     self.key = key
     self.limit = limit
     self.before = before

@@ -81,7 +81,7 @@ public struct RewindReport: Sendable, Hashable {
   }
 
   /// Dependents that are named at most.
-  public static let dependentLimit = 100
+  package static let dependentLimit = 100
 
   /// The entry that did it; nil: nothing was written.
   public internal(set) var revision: Revision?

@@ -2,7 +2,7 @@ import MoaiCRDT
 import Synchronization
 
 /// A journal in memory. Appends are in the log when the call returns and are gone with the store.
-public final class InMemoryJournal: Journal {
+package final class InMemoryJournal: Journal {
   private let log: InMemoryLog
   private let door: InMemoryDoor
   private let source: InMemorySource
@@ -13,11 +13,11 @@ public final class InMemoryJournal: Journal {
     self.source = source
   }
 
-  public var epoch: Epoch { log.epoch }
-  public var pastEpochs: [PastEpoch] { log.pastEpochs }
-  public var createdAt: Int64? { log.createdAt }
+  package var epoch: Epoch { log.epoch }
+  package var pastEpochs: [PastEpoch] { log.pastEpochs }
+  package var createdAt: Int64? { log.createdAt }
 
-  public func append(_ entries: [[UInt8]]) async throws(JournalError) -> Appended {
+  package func append(_ entries: [[UInt8]]) async throws(JournalError) -> Appended {
     guard !entries.isEmpty else { throw .invalid("an append must contain at least one entry") }
     return try withContent { content throws(JournalError) in
       let first = content.head + 1
@@ -31,17 +31,17 @@ public final class InMemoryJournal: Journal {
     }
   }
 
-  public func wait(after revision: Revision) async throws(JournalError) {
+  package func wait(after revision: Revision) async throws(JournalError) {
     while !Task.isCancelled, try await head() <= revision {
       await log.bell.wait { door.isClosed || log.content.withLock { $0.isDeleted || $0.head > revision } }
     }
   }
 
-  public var neighbours: (any Neighbours)? {
+  package var neighbours: (any Neighbours)? {
     door.party.map { InMemoryNeighbours(log: log, party: $0) }
   }
 
-  public func read(
+  package func read(
     after revision: Revision, entryLimit: Int, byteLimit: Int
   ) async throws(JournalError) -> [JournalEntry] {
     guard revision >= 0 else { throw .invalid("a revision must be 0 or more, not \(revision)") }
@@ -62,15 +62,15 @@ public final class InMemoryJournal: Journal {
     }
   }
 
-  public func head() async throws(JournalError) -> Revision {
+  package func head() async throws(JournalError) -> Revision {
     try withContent { content throws(JournalError) in content.head }
   }
 
-  public func horizon() async throws(JournalError) -> Revision {
+  package func horizon() async throws(JournalError) -> Revision {
     try withContent { content throws(JournalError) in content.kept.floor }
   }
 
-  public func save(_ checkpoint: CheckpointUpdate) async throws(JournalError) {
+  package func save(_ checkpoint: CheckpointUpdate) async throws(JournalError) {
     try withContent { content throws(JournalError) in
       var records = content.checkpoints.last?.records ?? [:]
       let dropped = try content.kept.save(checkpoint, head: content.head)
@@ -82,15 +82,15 @@ public final class InMemoryJournal: Journal {
     }
   }
 
-  public func checkpoint() async throws(JournalError) -> CheckpointHeader? {
+  package func checkpoint() async throws(JournalError) -> CheckpointHeader? {
     try withContent { content throws(JournalError) in content.checkpoints.last?.header }
   }
 
-  public func checkpoints() async throws(JournalError) -> [CheckpointHeader] {
+  package func checkpoints() async throws(JournalError) -> [CheckpointHeader] {
     try withContent { content throws(JournalError) in content.checkpoints.map(\.header) }
   }
 
-  public func checkpointRecords(
+  package func checkpointRecords(
     of revision: Revision, after position: CheckpointRecord.Position?, limit: Int
   ) async throws(JournalError) -> [CheckpointRecord] {
     try withContent { content throws(JournalError) in
@@ -100,7 +100,7 @@ public final class InMemoryJournal: Journal {
     }
   }
 
-  public func trim(to floor: Revision) async throws(JournalError) {
+  package func trim(to floor: Revision) async throws(JournalError) {
     try withContent { content throws(JournalError) in
       let horizon = content.kept.floor
       guard try content.kept.trim(to: floor) else { return }
@@ -110,14 +110,14 @@ public final class InMemoryJournal: Journal {
     }
   }
 
-  public func damagedEntry(at revision: Revision) async throws(JournalError) -> DamagedEntry? {
+  package func damagedEntry(at revision: Revision) async throws(JournalError) -> DamagedEntry? {
     try withContent { content throws(JournalError) in
       _ = try content.index(of: revision)
       return content.damage[revision]
     }
   }
 
-  public func skip(
+  package func skip(
     _ revision: Revision, replacement payload: [UInt8], evenIfIntact: Bool
   ) async throws(JournalError) {
     try withContent { content throws(JournalError) in

@@ -1,5 +1,5 @@
 /// What processes that share an engine have in common beside swarms, such as their tokens: a few small texts.
-public protocol SharedNotes: Sendable {
+package protocol SharedNotes: Sendable {
   /// A note as it was last replaced; nil: there is none.
   func note(_ name: String) async throws(JournalError) -> SharedNote?
 
@@ -17,17 +17,17 @@ public protocol SharedNotes: Sendable {
 
 extension SharedNotes {
   /// For engines without a limit.
-  public var noteByteLimit: Int { .max }
+  package var noteByteLimit: Int { .max }
 
   /// For engines without replicas that can fall behind.
-  public func confirmContact() async throws(JournalError) {}
+  package func confirmContact() async throws(JournalError) {}
 }
 
-public struct SharedNote: Sendable, Hashable {
-  public let version: UInt64
-  public let bytes: [UInt8]
+package struct SharedNote: Sendable, Hashable {
+  package let version: UInt64
+  package let bytes: [UInt8]
 
-  public init(version: UInt64, bytes: [UInt8]) {
+  package init(version: UInt64, bytes: [UInt8]) {
     self.version = version
     self.bytes = bytes
   }

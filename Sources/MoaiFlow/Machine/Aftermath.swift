@@ -5,15 +5,15 @@ import MoaiCRDT
 /// Both come from one step: nothing that others write later, however soon, stands in it. Who performs a command and reads
 /// afterwards may be shown another's value as the result of his own write.
 public struct Aftermath: Sendable, Hashable {
-  public let outcome: Outcome
+  package let outcome: Outcome
   /// Of each key that was written, in the order of the writes, its reading; of a task, a proposal or an agent that came
   /// into being, how it is; of settings, where the swarm stands and the settings. Empty for anything else, and for a
   /// refusal.
   ///
   /// Of a command that is repeated: as its first entry left it. Nil: history does not reach back to that any more.
-  public let answers: [Answer]?
+  package let answers: [Answer]?
 
-  public init(outcome: Outcome, answers: [Answer]?) {
+  package init(outcome: Outcome, answers: [Answer]?) {
     self.outcome = outcome
     self.answers = answers
   }

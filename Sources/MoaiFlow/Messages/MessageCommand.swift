@@ -1,7 +1,7 @@
 import MoaiCRDT
 
 /// What may be asked of mailboxes (rules §9.6, §9.7). Author: who sends, or whose mailbox it is.
-public enum MessageCommand: Sendable, Hashable {
+package enum MessageCommand: Sendable, Hashable {
   /// All of them or none.
   case send([OutgoingMessage])
   /// Takes up to `limit` messages, the oldest first, and hides them for so many milliseconds. `replyTo`: only replies to that one.
@@ -14,7 +14,7 @@ extension MessageCommand {
   static let receiveRange = 1...100
   static let acknowledgeLimit = 1_000
   /// Milliseconds: from what a short call takes to a day.
-  public static let visibilityRange: ClosedRange<Int64> = 100...86_400_000
+  package static let visibilityRange: ClosedRange<Int64> = 100...86_400_000
 
   /// Refuses what nobody may ask, naming the field.
   func check() throws(SwarmError) {

@@ -1,7 +1,7 @@
 import MoaiCRDT
 
 /// The answer to a command about messages that was applied.
-public enum MessageOutcome: Sendable, Hashable {
+package enum MessageOutcome: Sendable, Hashable {
   /// In the order in which they were given, and to how many mailboxes they came.
   case sent([MessageID], recipients: Int)
   /// Empty: nothing was there that is not hidden.
@@ -11,12 +11,12 @@ public enum MessageOutcome: Sendable, Hashable {
 }
 
 /// That a message was delivered.
-public struct Delivery: Sendable, Hashable {
-  public let message: MessageID
+package struct Delivery: Sendable, Hashable {
+  package let message: MessageID
   /// 1 for the first.
-  public let number: Int
+  package let number: Int
   /// Until when it is hidden, in milliseconds since 1970 of journal time.
-  public let hiddenUntil: Int64
+  package let hiddenUntil: Int64
 
   package init(message: MessageID, number: Int, hiddenUntil: Int64) {
     self.message = message

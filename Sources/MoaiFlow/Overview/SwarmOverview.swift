@@ -103,7 +103,7 @@ extension SwarmOverview {
 
   fileprivate static let summaries = JSONForm<[TaskSummary]>.list(TaskSummary.form.form)
 
-  public var json: StateValue { SwarmOverview.form.json(of: self) }
+  package var json: StateValue { SwarmOverview.form.json(of: self) }
 }
 
 extension SwarmOverview.BlockedTask {

@@ -32,7 +32,7 @@ public struct SearchResults: Sendable, Hashable {
     .field("title", \.title, .string), .field("excerpt", \.excerpt, .string), .optional("agent_id", \.agent, .author),
     make: Match.init)
 
-  public var json: StateValue { SearchResults.form.json(of: self) }
+  package var json: StateValue { SearchResults.form.json(of: self) }
 }
 
 extension SwarmConnection {

@@ -106,7 +106,7 @@ extension Question {
   static let choiceBytes = 200
   static let roleBytes = 128
   static let nameBytes = 128
-  public static let timeoutRange: ClosedRange<Int64> = 1_000...2_592_000_000
+  package static let timeoutRange: ClosedRange<Int64> = 1_000...2_592_000_000
 
   /// Refuses what nobody may ask, naming the field.
   func check() throws(SwarmError) {

@@ -1,7 +1,7 @@
 import MoaiCRDT
 
 /// What may be asked about questions to people (rules §9.11, §9.12). Author: the agent that asks, or the person who answers.
-public enum QuestionCommand: Sendable, Hashable {
+package enum QuestionCommand: Sendable, Hashable {
   /// `writes`: what is written with an answer, in the order of the choices.
   case ask(Question, writes: [[KeyWrite]])
   case answer(QuestionID, String)
@@ -74,7 +74,7 @@ extension ByteReader {
 }
 
 /// The answer to such a command that was applied.
-public enum QuestionOutcome: Sendable, Hashable {
+package enum QuestionOutcome: Sendable, Hashable {
   case asked(QuestionID)
   /// It is open no more.
   case ended(QuestionID)

@@ -1,8 +1,7 @@
 import MoaiCRDT
 
 /// What may be asked about reservations (rules §9.8 to §9.10). Author: the agent that has them.
-@nonexhaustive(warn)
-public enum ReservationCommand: Sendable, Hashable {
+package enum ReservationCommand: Sendable, Hashable {
   case reserve(ReservationRequest)
   /// Lets its time begin anew.
   case renew(LeaseToken, milliseconds: Int64)
@@ -59,7 +58,7 @@ extension ReservationCommand {
 }
 
 /// The answer to such a command that was applied.
-public enum ReservationOutcome: Sendable, Hashable {
+package enum ReservationOutcome: Sendable, Hashable {
   /// `expiresAt`: milliseconds since 1970 of journal time; nil: no time was named.
   case reserved(LeaseToken, expiresAt: Int64?)
   case renewed(LeaseToken, expiresAt: Int64?)

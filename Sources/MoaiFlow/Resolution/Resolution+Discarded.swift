@@ -14,7 +14,7 @@ public struct Discarded: Hashable, Sendable {
 }
 
 extension Discarded {
-  public var json: StateValue {
+  package var json: StateValue {
     ["agent_id": .string(agent), "rule": StateValue(rule), "version": .int(version)]
   }
 }

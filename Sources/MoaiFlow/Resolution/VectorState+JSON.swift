@@ -40,7 +40,7 @@ extension VectorState.Element {
   ]
 
   /// As in `crdt_state` and in `siblings`.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields: [StateObject.Field] = [.init("agent_id", .string(agent))]
     if timestamp.logical > 0 { fields.append(.init("logical", .int(Int64(timestamp.logical)))) }
     fields.append(.init("timestamp", StateValue(timestamp.rfc3339)))

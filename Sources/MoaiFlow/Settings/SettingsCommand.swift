@@ -1,7 +1,7 @@
 import MoaiCRDT
 
 /// What may be asked of a swarm's settings.
-public enum SettingsCommand: Sendable, Hashable {
+package enum SettingsCommand: Sendable, Hashable {
   /// Replaces all settings. Keys that exist keep their type and strategy.
   case replace(SwarmSettings)
 }

@@ -4,16 +4,16 @@ import MoaiCRDT
 ///
 /// It names what was asked, so that later rewinds can tell which writes this one covers, and per covered key the way
 /// from the value at `plannedAt` to the value without those writes.
-public struct RewindCommand: Sendable, Hashable {
-  public let target: RewindTarget
+package struct RewindCommand: Sendable, Hashable {
+  package let target: RewindTarget
   /// Patterns of keys; empty: every key.
-  public let keys: [GlobPattern]
+  package let keys: [GlobPattern]
   /// Whether keys that could not be rewound were left out.
-  public let isPartial: Bool
+  package let isPartial: Bool
   /// The last revision that the planner had seen.
-  public let plannedAt: Revision
+  package let plannedAt: Revision
   /// What happens to each covered key; a key stands here also if nothing of it changes.
-  public let effects: [KeyRewind]
+  package let effects: [KeyRewind]
 
   /// Keys in one rewind at most, and parts that come back.
   static let limit = Dot.operationsPerEntry
@@ -28,8 +28,8 @@ public enum RewindTarget: Sendable, Hashable {
 }
 
 /// What a rewind does to one key.
-public struct KeyRewind: Sendable, Hashable {
-  public let key: StateKey
+package struct KeyRewind: Sendable, Hashable {
+  package let key: StateKey
   /// The entry that last touched the key when the rewind was planned. If another one has since, it does not apply.
   let expected: Revision
   /// The first entry whose writes on this key the rewind leaves out, directly or by returning them.

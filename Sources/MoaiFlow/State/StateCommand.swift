@@ -2,7 +2,7 @@ import MoaiCRDT
 
 /// What may be asked of shared state, in the form that applies without history: every whole value has become
 /// operations already (rule §4.4).
-public enum StateCommand: Sendable, Hashable {
+package enum StateCommand: Sendable, Hashable {
   /// Writes on one or several keys: all or nothing (rule §4.5).
   case write([KeyWrite])
   /// Takes recorded writes back (rule §6.2).
@@ -10,8 +10,8 @@ public enum StateCommand: Sendable, Hashable {
 }
 
 /// The write of one key inside an entry.
-public struct KeyWrite: Sendable, Hashable {
-  public enum Content: Sendable, Hashable {
+package struct KeyWrite: Sendable, Hashable {
+  package enum Content: Sendable, Hashable {
     case operations([StateOperation])
     /// The operations of a whole value; the key comes into being even if there are none (an empty set).
     case value(CRDTType, [StateOperation])
@@ -25,17 +25,17 @@ public struct KeyWrite: Sendable, Hashable {
     indirect case patch(PatchWrite)
   }
 
-  public let key: StateKey
+  package let key: StateKey
   package let change: Change
   /// What the writer had seen (rule §4.3). Nil: `condition`, else everything before this entry.
-  public let base: Revision?
+  package let base: Revision?
   /// Holds when it equals the key's revision when the entry applies; 0: the key is absent (rule §4.5).
-  public let condition: Revision?
-  public let declaredType: CRDTType?
-  public let strategy: KeyStrategy?
+  package let condition: Revision?
+  package let declaredType: CRDTType?
+  package let strategy: KeyStrategy?
 
   /// The write's content. A document write appears as an empty list of operations.
-  public var content: Content {
+  package var content: Content {
     switch change {
     case .plain(let content): content
     case .patch: .operations([])
@@ -45,7 +45,7 @@ public struct KeyWrite: Sendable, Hashable {
   /// The patch of a document write.
   package var document: PatchWrite? { if case .patch(let write) = change { write } else { nil } }
 
-  public init(
+  package init(
     key: StateKey, content: Content, base: Revision? = nil, condition: Revision? = nil, declaredType: CRDTType? = nil,
     strategy: KeyStrategy? = nil
   ) {

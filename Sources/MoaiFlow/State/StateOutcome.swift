@@ -1,7 +1,7 @@
 import MoaiCRDT
 
 /// The answer to a state command that was applied: one result per key, in the order of the command.
-public struct StateOutcome: Sendable, Hashable {
+package struct StateOutcome: Sendable, Hashable {
   /// Nearly every command writes one key; its result needs no array, neither here nor where outcomes are remembered.
   private enum Results: Sendable, Hashable {
     case one(KeyResult)
@@ -19,7 +19,7 @@ public struct StateOutcome: Sendable, Hashable {
     results = keys.count == 1 ? .one(keys[0]) : .many(keys)
   }
 
-  public var keys: [KeyResult] {
+  package var keys: [KeyResult] {
     switch results {
     case .one(let key): [key]
     case .many(let keys): keys

@@ -1,8 +1,8 @@
 import MoaiCRDT
 
-/// A command as its author submits it. The swarm turns it into an ``Entry``.
+/// A command as its author submits it. It is opaque: a wrapper of a ``SwarmConnection`` forwards it unchanged.
 public struct Request: Sendable, Hashable {
-  public enum Body: Sendable, Hashable {
+  package enum Body: Sendable, Hashable {
     case write([WriteRequest])
     case settings(SwarmSettings)
     /// A command from an offline replica, already in journal form.
@@ -16,14 +16,14 @@ public struct Request: Sendable, Hashable {
     case consensus(ConsensusCommand, writes: [WriteRequest] = [])
   }
 
-  public let author: AgentID
+  package let author: AgentID
   /// The host that acts for the author.
-  public let via: AgentID?
+  package let via: AgentID?
   /// The idempotency key. If nil, the swarm picks a random one, and the caller cannot retry safely.
-  public let id: CommandID?
+  package let id: CommandID?
   /// The HTTP method and path, if they are part of the command's identity.
-  public let form: String?
-  public let body: Body
+  package let form: String?
+  package let body: Body
   /// Preconditions on the written key, in addition to the write's own condition.
   package var demands: [RevisionPrecondition] = []
   /// True if the body was derived from the current state. A retry is then recognized by its ID and form alone.
@@ -49,7 +49,7 @@ public struct Request: Sendable, Hashable {
     case replacingSettings(UInt64)
   }
 
-  public init(author: AgentID, via: AgentID? = nil, id: CommandID? = nil, form: String? = nil, body: Body) {
+  package init(author: AgentID, via: AgentID? = nil, id: CommandID? = nil, form: String? = nil, body: Body) {
     self.author = author
     self.via = via
     self.id = id

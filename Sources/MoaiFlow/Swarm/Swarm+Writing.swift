@@ -158,7 +158,7 @@ extension Swarm {
   ///
   /// Use it with a read-only swarm, such as one from `SQLiteStore(readingFrom:)`. Such a swarm changes only when you
   /// refresh it or while a call waits in it.
-  public func refresh() async throws(SwarmError) {
+  package func refresh() async throws(SwarmError) {
     // While a batch is in flight, the writer loop catches up instead.
     do { while !writing.isTaken, machine.stopped == nil, try await readOn() {} } catch { throw SwarmError(error) }
   }

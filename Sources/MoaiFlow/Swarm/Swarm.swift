@@ -17,7 +17,7 @@ public actor Swarm {
   nonisolated let gone = Atomic(false)
   package nonisolated var isGone: Bool { gone.load(ordering: .acquiring) }
   /// The memory entries of this process that are not in the journal.
-  public nonisolated let volatileMemory: VolatileMemory
+  package nonisolated let volatileMemory: VolatileMemory
 
   let journal: any Journal
   /// The same journal, if it can commit on a caller's thread.

@@ -80,13 +80,13 @@ public struct SwarmOptions: Sendable {
   /// Told after each append whether the journal took it, nil or why not, and how many bytes that were.
   package var writingWatcher: (@Sendable (JournalError?, _ bytes: Int) -> Void)?
   /// Milliseconds of a clock that never goes back: how long agents are silent.
-  public var monotonicMilliseconds: @Sendable () -> Int64
+  package var monotonicMilliseconds: @Sendable () -> Int64
   /// Milliseconds since 1970, for people; it decides nothing.
-  public var wallMilliseconds: @Sendable () -> Int64
+  package var wallMilliseconds: @Sendable () -> Int64
   /// By which the swarm waits for others, where no caller waits.
   package var clock: any Clock<Duration> = .continuous
   /// Where command ids come from that a caller did not give: 128 bits that never repeat.
-  public var makeCommandID: @Sendable () -> CommandID
+  package var makeCommandID: @Sendable () -> CommandID
 
   /// Entries and bytes after which a checkpoint is saved. The usual figures count as not set.
   ///
@@ -107,7 +107,7 @@ public struct SwarmOptions: Sendable {
     return entryRefusal(bytes).map { .engine($0) }
   }
 
-  public init(
+  package init(
     makeCommandID: @escaping @Sendable () -> CommandID, monotonicMilliseconds: @escaping @Sendable () -> Int64,
     wallMilliseconds: @escaping @Sendable () -> Int64
   ) {

@@ -1,8 +1,7 @@
-public import MoaiCRDT
+package import MoaiCRDT
 
 /// What may be asked about tasks (rules §9.1 to §9.4). Author: the agent that does it.
-@nonexhaustive(warn)
-public enum TaskCommand: Sendable, Hashable {
+package enum TaskCommand: Sendable, Hashable {
   case create(TaskSpecification)
   /// Takes up to `count` tasks that the author can do, each under a lease of so many milliseconds.
   case claim(count: Int, leaseMilliseconds: Int64)
@@ -38,7 +37,7 @@ public enum TaskCommand: Sendable, Hashable {
 extension TaskCommand {
   static let claimRange = 1...1_000
   /// Milliseconds: from what a short call takes to a day.
-  public static let leaseRange: ClosedRange<Int64> = 100...86_400_000
+  package static let leaseRange: ClosedRange<Int64> = 100...86_400_000
   static let pauseRange: ClosedRange<Int64> = 0...(366 * 86_400_000)
   static let reasonBytes = 1_024
 

@@ -13,8 +13,7 @@ public enum TaskState: String, Sendable, Hashable, CaseIterable {
 }
 
 /// The answer to a command about tasks that was applied.
-@nonexhaustive(warn)
-public enum TaskOutcome: Sendable, Hashable {
+package enum TaskOutcome: Sendable, Hashable {
   case created(TaskID, TaskState)
   /// Empty: there was nothing that the agent can do, or it holds as much as it may.
   case claimed([ClaimedTask])
@@ -29,12 +28,12 @@ public enum TaskOutcome: Sendable, Hashable {
 }
 
 /// A task that a claim has taken. Its token names the claim's entry.
-public struct ClaimedTask: Sendable, Hashable {
-  public let task: TaskID
+package struct ClaimedTask: Sendable, Hashable {
+  package let task: TaskID
   /// 1 for the first.
-  public let attempt: Int64
+  package let attempt: Int64
   /// Milliseconds since 1970 of journal time.
-  public let expiresAt: Int64
+  package let expiresAt: Int64
 
   package init(task: TaskID, attempt: Int64, expiresAt: Int64) {
     self.task = task

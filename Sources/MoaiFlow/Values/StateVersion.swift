@@ -27,7 +27,7 @@ public struct StateVersion: Hashable, Sendable {
     if case .vector(let state) = crdtState { state.siblings } else { [] }
   }
 
-  public static let maxVersion = Int64.max - 1
+  package static let maxVersion = Int64.max - 1
 
   /// Takes `vector_clock` and `crdt_type` from `metadata` where they are not given; where both are given they must
   /// agree.

@@ -19,7 +19,7 @@ public struct TimestampError: Error, Hashable, Sendable, CustomStringConvertible
 
 extension Timestamp {
   /// The milliseconds that RFC 3339 can write: the years 0000 to 9999.
-  public static let writableMilliseconds: ClosedRange<Int64> = -62_167_219_200_000...253_402_300_799_999
+  package static let writableMilliseconds: ClosedRange<Int64> = -62_167_219_200_000...253_402_300_799_999
 
   /// Reads `2025-11-29T10:00:00.123Z`, with any offset; without one it is UTC (rule §1.5).
   ///

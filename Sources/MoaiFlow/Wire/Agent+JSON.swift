@@ -33,7 +33,7 @@ extension AgentStatus {
   private var failedRevision: Revision? { failure?.revision }
   private var lastSign: Int64?? { failure.map(\.lastSign) }
 
-  public var json: StateValue { AgentStatus.form.json(of: self) }
+  package var json: StateValue { AgentStatus.form.json(of: self) }
 
   package init(answer fields: WireObject) throws(WireError) { self = try AgentStatus.form.read(fields) }
 }
@@ -87,7 +87,7 @@ extension AgentPage {
     .field("revision", \.revision, .integer)
   ) { AgentPage(agents: $0, next: $1, revision: $2) }
 
-  public var json: StateValue { AgentPage.form.json(of: self) }
+  package var json: StateValue { AgentPage.form.json(of: self) }
 
   package init(answer fields: WireObject) throws(WireError) { self = try AgentPage.form.read(fields) }
 }
@@ -98,7 +98,7 @@ extension AgentEvent {
     .field("change", \.kind, .word)
   ) { AgentEvent(kind: $2, agent: $0, incarnation: $1) }
 
-  public var json: StateValue { AgentEvent.form.json(of: self) }
+  package var json: StateValue { AgentEvent.form.json(of: self) }
 
   package init(answer fields: WireObject) throws(WireError) { self = try AgentEvent.form.read(fields) }
 }
@@ -109,7 +109,7 @@ extension HealthReport {
     .field("health", \.health, .word), .field("stuck", \.isStuck, .flag), .field("silence_ms", \.silence, .integer)
   ) { HealthReport(agent: $0, incarnation: $1, health: $2, isStuck: $3, silence: $4) }
 
-  public var json: StateValue { HealthReport.form.json(of: self) }
+  package var json: StateValue { HealthReport.form.json(of: self) }
 
   package init(answer fields: WireObject) throws(WireError) { self = try HealthReport.form.read(fields) }
 }

@@ -23,7 +23,7 @@ extension CatchUpItem {
     ].flatMap(WireFields.brief)
 
   /// `{kind, …}`: the content with its kind.
-  public var json: StateValue { .object(content.setting("kind", to: StateValue(kind.rawValue))) }
+  package var json: StateValue { .object(content.setting("kind", to: StateValue(kind.rawValue))) }
 
   init(answer item: WireObject) throws(WireError) {
     self.init(try item.choice(required: "kind", of: Kind.self), item.object.removing("kind"))
@@ -215,7 +215,7 @@ extension CatchUpPage {
   static let frameBytes = 400
 
   /// `{items: [{kind, …}], cursor, more, incomplete?}`.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     fields.add("items", .array(items.map(\.json)))
     fields.add("cursor", text: cursor.description)

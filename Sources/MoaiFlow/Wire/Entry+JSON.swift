@@ -18,7 +18,7 @@ extension Entry {
   ///
   /// * `appendedAt`: the engine's time at the append, in milliseconds since 1970.
   /// * `outcome`: what replay found the entry to do.
-  public func json(revision: Revision, appendedAt: Int64, outcome: Outcome) -> StateValue {
+  package func json(revision: Revision, appendedAt: Int64, outcome: Outcome) -> StateValue {
     var fields = WireFields()
     fields.add("revision", integer: revision)
     fields.add("appended_at", text: Timestamp(milliseconds: appendedAt).rfc3339)

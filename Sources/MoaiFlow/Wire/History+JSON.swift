@@ -8,7 +8,7 @@ extension HistoryPage {
   ) { HistoryPage(key: $0, changes: $1, next: $2, horizon: $3, revision: $4) }
 
   /// Newest first.
-  public var json: StateValue { HistoryPage.form.json(of: self) }
+  package var json: StateValue { HistoryPage.form.json(of: self) }
 
   package init(answer fields: WireObject) throws(WireError) { self = try HistoryPage.form.read(fields) }
 }
@@ -89,7 +89,7 @@ extension KeyExplanation {
 
   /// `{state_key, crdt_type, revision?, version?, cursor?, reading?, created?, deleted?, deletions, parts, part_count, shares,
   /// share_count, horizon, authors?, author_count?}`; without `revision` the key is absent.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     fields.add("state_key", .string(key.name))
     fields.add("crdt_type", text: type.rawValue)

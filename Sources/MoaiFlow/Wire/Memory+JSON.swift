@@ -7,7 +7,7 @@ extension MemoryEntry {
   ]
 
   /// `{namespace, key, value, persistent, agent_id, revision?, timestamp?}`; the last two only of a persistent entry.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     fields.add("namespace", .string(name.namespace))
     fields.add("key", .string(name.key))
@@ -24,7 +24,7 @@ extension MemoryEntry {
 
 extension MemoryPage {
   /// `{entries: […], next: string or null, revision}`.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     fields.add("entries", .array(entries.map(\.json)))
     fields.add("next", next.map { .string($0) } ?? .null)
@@ -36,7 +36,7 @@ extension MemoryPage {
 extension MemoryStatistics {
   /// `{namespaces: [{namespace, persistent_entries, persistent_bytes, volatile_entries, volatile_bytes}], next: null,
   /// revision}`.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     fields.add("namespaces", .array(namespaces.map(\.json)))
     fields.add("next", .null)

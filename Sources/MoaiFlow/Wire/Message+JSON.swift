@@ -11,7 +11,7 @@ extension Message {
       id: $0, sender: $1, body: $2, sentAt: $3, replyTo: $5, delivery: $4, hiddenUntil: $6, path: $7)
   }
 
-  public var json: StateValue { Message.form.json(of: self) }
+  package var json: StateValue { Message.form.json(of: self) }
 
   package init(answer fields: WireObject) throws(WireError) { self = try Message.form.read(fields) }
 }
@@ -22,7 +22,7 @@ extension MessagePage {
     .field("revision", \.revision, .integer)
   ) { MessagePage(messages: $0, next: $1, revision: $2) }
 
-  public var json: StateValue { MessagePage.form.json(of: self) }
+  package var json: StateValue { MessagePage.form.json(of: self) }
 
   package init(answer fields: WireObject) throws(WireError) { self = try MessagePage.form.read(fields) }
 }

@@ -245,7 +245,7 @@ extension ProposalStatus {
     record.votes.sorted { $0.key < $1.key }.map { NamedVote(agent: $0.key, vote: $0.value) }
   }
 
-  public var json: StateValue { ProposalStatus.form.json(of: self) }
+  package var json: StateValue { ProposalStatus.form.json(of: self) }
 
   package var shortJSON: StateValue { ProposalStatus.short.json(of: self) }
 
@@ -353,7 +353,7 @@ extension ProposalPage {
     .field("revision", \.revision, .integer), .field("statistics", \.statistics, .statistics)
   ) { ProposalPage(proposals: $0, next: $1, revision: $2, statistics: $3) }
 
-  public var json: StateValue { ProposalPage.form.json(of: self) }
+  package var json: StateValue { ProposalPage.form.json(of: self) }
 
   package init(answer fields: WireObject) throws(WireError) { self = try ProposalPage.form.read(fields) }
 }

@@ -53,7 +53,7 @@ extension QuestionStatus {
   private var isApplied: Bool? { end?.isApplied }
   private var reason: VerdictReason? { end?.reason }
 
-  public var json: StateValue { QuestionStatus.form.json(of: self) }
+  package var json: StateValue { QuestionStatus.form.json(of: self) }
 }
 
 extension QuestionPage {
@@ -62,7 +62,7 @@ extension QuestionPage {
     .field("revision", \.revision, .integer)
   ) { QuestionPage(questions: $0, next: $1, revision: $2) }
 
-  public var json: StateValue { QuestionPage.form.json(of: self) }
+  package var json: StateValue { QuestionPage.form.json(of: self) }
 }
 
 extension QuestionCommand: FacetCommand {

@@ -63,7 +63,7 @@ extension Reservation {
   /// What ends the reservation apart from a release or its expiry: the lease of its `task`, or else its `agent` going offline.
   package var endsWith: String? { request.lease == nil ? "agent" : "task" }
 
-  public var json: StateValue { Reservation.form.json(of: self) }
+  package var json: StateValue { Reservation.form.json(of: self) }
 }
 
 extension ReservationPage {
@@ -72,7 +72,7 @@ extension ReservationPage {
     .field("revision", \.revision, .integer)
   ) { ReservationPage(reservations: $0, next: $1, revision: $2) }
 
-  public var json: StateValue { ReservationPage.form.json(of: self) }
+  package var json: StateValue { ReservationPage.form.json(of: self) }
 }
 
 extension ReservationCommand: FacetCommand {

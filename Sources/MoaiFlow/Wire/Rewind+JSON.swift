@@ -114,7 +114,7 @@ extension RewindReport {
   }
   .adding(\.conflicts) { .some("conflicts", $0, MergeConflict.form.form) }
 
-  public var json: StateValue { RewindReport.form.json(of: self) }
+  package var json: StateValue { RewindReport.form.json(of: self) }
 
   package init(answer fields: WireObject) throws(WireError) { self = try RewindReport.form.read(fields) }
 }

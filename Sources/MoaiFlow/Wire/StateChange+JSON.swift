@@ -1,7 +1,7 @@
 import MoaiCRDT
 
 /// What stands in a change: what turns the reader's value into the value now, or the value now.
-public enum ChangeForm: String, Sendable, Hashable, CaseIterable {
+package enum ChangeForm: String, Sendable, Hashable, CaseIterable {
   /// `delta: {ops: […]}`, or `{replace: value}` where the whole value has to be sent.
   case delta
   /// `value`.
@@ -21,7 +21,7 @@ extension StateChange {
     ]
 
   /// `{state_key, revision, agent_id, timestamp, crdt_type, value or delta, deleted?, siblings?}`.
-  public func json(as form: ChangeForm) -> StateValue {
+  package func json(as form: ChangeForm) -> StateValue {
     var fields = WireFields()
     fields.add("state_key", .string(key.name))
     fields.add("revision", integer: revision)
@@ -79,7 +79,7 @@ extension ChangesPage {
 
   /// `{changes, head, more, next? (only when more), revision and cursor (only when not more), snapshot, began? (only
   /// of a snapshot)}`.
-  public func json(as form: ChangeForm) -> StateValue { fields(as: form).json }
+  package func json(as form: ChangeForm) -> StateValue { fields(as: form).json }
 
   /// The same with what an offline replica needs: `began`, `continued: true` of a page that goes on with a pass, and
   /// `replicas`.
@@ -108,7 +108,7 @@ extension ChangesPage {
 extension ChangeBatch {
   /// One message of a stream: `{revision, cursor, agent_id, timestamp, changes}` for an entry. What was missed has no
   /// author, `snapshot: true` where it replaces, and `cursor` and `revision` only on the last page.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     fields.add("revision", cursor.map { .int($0.revision) })
     fields.add("cursor", cursor.map { .string(UTF8String($0.description)) })

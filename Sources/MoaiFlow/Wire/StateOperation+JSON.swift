@@ -3,7 +3,7 @@ import MoaiCRDT
 extension StateOperation {
   /// `{op: "increment", by}`, `{op: "add" | "remove", element}`, `{op: "put", field, value}`,
   /// `{op: "remove_field", field}`, `{op: "assign", value}`; in a log also `{op: "share", share}`.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     switch self {
     case .increment(let amount):
@@ -40,7 +40,7 @@ extension StateOperation {
 
   /// Reads one operation of a request; a field that the operation does not have is refused. `share` is no operation of
   /// a request: it goes with a whole value.
-  public init(json: StateValue, at place: JSONPointer = .root) throws(WireError) {
+  package init(json: StateValue, at place: JSONPointer = .root) throws(WireError) {
     try self.init(json: json, at: place, allowsShares: false)
   }
 
@@ -69,7 +69,7 @@ extension StateOperation {
   }
 
   /// Reads the field `ops` of a request.
-  public static func list(json: StateValue, at place: JSONPointer = .root) throws(WireError) -> [StateOperation] {
+  package static func list(json: StateValue, at place: JSONPointer = .root) throws(WireError) -> [StateOperation] {
     try list(json: json, at: place, allowsShares: false)
   }
 

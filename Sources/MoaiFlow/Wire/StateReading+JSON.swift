@@ -8,7 +8,7 @@ extension StateReading {
 
   /// `{state_key, value, crdt_type, strategy, version, revision, cursor, timestamp, agent_id, siblings?}`. `revision` is
   /// the key's own, for `if_revision`; `cursor` is what the reader has seen, for `base`.
-  public var json: StateValue { json(overwrote: nil) }
+  package var json: StateValue { json(overwrote: nil) }
 
   /// The response to a read. A map or register also has the `base` for a document write.
   package var jsonWithBase: StateValue { json(overwrote: nil, base: type == .map || type == .register ? base : nil) }
@@ -59,7 +59,7 @@ extension KeyResult {
   /// The answer to a write: the key as it is now and whom the write overwrote, `[{agent_id, revision}]`.
   ///
   /// `reading`: the key after the write; nil if the write left it absent.
-  public func json(reading: StateReading?, cursor: Cursor) -> StateValue {
+  package func json(reading: StateReading?, cursor: Cursor) -> StateValue {
     let overwrote = StateValue.array(overwrote.map(\.json))
     if let reading { return reading.json(overwrote: overwrote) }
     var fields = WireFields()
@@ -90,7 +90,7 @@ extension Overwritten {
 
 extension KeyPage {
   /// `{keys: [{state_key, crdt_type, revision, version, agent_id, timestamp, value?}], next: string or null, revision, cursor}`.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     fields.add("keys", .array(keys.map(\.json)))
     fields.add("next", next.map { .string($0.name) } ?? .null)
@@ -120,7 +120,7 @@ extension KeyPage.Key {
 
 extension KeyResult {
   /// `{state_key, revision, version, changed, overwrote}`, and the fields of a ``DocumentResult``.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     fields.add("state_key", .string(key.name))
     fields.add("revision", integer: revision)

@@ -15,7 +15,7 @@ extension SwarmSettings {
 
   /// `{policies: [{pattern, crdt_type?, strategy?, writers?, min?, max?, retention?: {idle_ms}, merge?, schema?}],
   /// limits: {value_bytes, siblings, replica_idle_ms, task_aging_ms?, retire_after_ms?, …}, retention?: {history_ms?, history_entries?}, topology?: {kind, center?, width}}`.
-  public var json: StateValue { fields.json }
+  package var json: StateValue { fields.json }
 
   /// ``json`` without a size limit that the program did not choose.
   package var requestJSON: StateValue {
@@ -48,7 +48,7 @@ extension SwarmSettings {
   }
 
   /// Reads settings. What is left out has its default; a field that is unknown or not supported yet is refused.
-  public init(json: StateValue) throws(WireError) {
+  package init(json: StateValue) throws(WireError) {
     try self.init(inForce: json)
     for (index, policy) in policies.enumerated() {
       guard let schema = policy.schema else { continue }

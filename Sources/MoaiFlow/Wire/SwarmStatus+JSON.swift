@@ -9,7 +9,7 @@ extension SwarmStatus {
 
   /// Where the swarm stands, with its settings:
   /// `{swarm, epoch, revision, cursor, horizon, checkpoint, keys, chain, policies, limits}`.
-  public func json(settings: SwarmSettings) -> StateValue {
+  package func json(settings: SwarmSettings) -> StateValue {
     var fields = settings.fields
     fields.add("swarm", .string(name.name))
     fields.add("epoch", text: epoch.description)

@@ -11,7 +11,7 @@ extension SyncReport {
 
   /// The report of rule §5.1: `{state_key, asked, quorum, responders, missing: [{agent_id, reason}], conflicts,
   /// contributions, discarded: [{agent_id, revision}], result: reading or null, revision, duration_ms, copies, lost}`.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     fields.add("state_key", .string(key.name))
     fields.add("asked", integer: asked)

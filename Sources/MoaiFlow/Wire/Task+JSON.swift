@@ -121,7 +121,7 @@ extension Lease {
 
   private var terms: LeaseTerms { LeaseTerms(token: token, expiresAt: expiresAt, milliseconds: milliseconds) }
 
-  public var json: StateValue { Lease.form.json(of: self) }
+  package var json: StateValue { Lease.form.json(of: self) }
 
   package init(answer fields: WireObject) throws(WireError) { self = try Lease.form.read(fields) }
 }
@@ -187,7 +187,7 @@ extension TaskStatus {
     }
   }
 
-  public var json: StateValue { TaskStatus.form.json(of: self) }
+  package var json: StateValue { TaskStatus.form.json(of: self) }
 
   package init(answer fields: WireObject) throws(WireError) { self = try TaskStatus.form.read(fields) }
 }
@@ -198,7 +198,7 @@ extension TaskPage {
     .field("revision", \.revision, .integer)
   ) { TaskPage(tasks: $0, next: $1, revision: $2) }
 
-  public var json: StateValue { TaskPage.form.json(of: self) }
+  package var json: StateValue { TaskPage.form.json(of: self) }
 
   package init(answer fields: WireObject) throws(WireError) { self = try TaskPage.form.read(fields) }
 }

@@ -22,7 +22,7 @@ extension TaskOutlook {
 
   /// `{detail, ready, held, waiting, blocked, dead, completed, reasons: {files: 2, …}, file_holder,
   /// holdings: [{task_id, title, agent_id, silence_ms, waiting}]}`.
-  public var json: StateValue { TaskOutlook.form.json(of: self) }
+  package var json: StateValue { TaskOutlook.form.json(of: self) }
 }
 
 extension JSONForm where Value == [TaskOutlook.Reason: Int] {
@@ -61,7 +61,7 @@ extension AgentConcerns {
   private var lostLeasesIfAny: Int? { lostLeases == 0 ? nil : lostLeases }
 
   /// `{kinds, waiting: {messages, votes, tasks}, cursor, lost_leases?}`.
-  public var json: StateValue { AgentConcerns.form.json(of: self) }
+  package var json: StateValue { AgentConcerns.form.json(of: self) }
 }
 
 extension AgentNotice {
@@ -70,5 +70,5 @@ extension AgentNotice {
   ) { AgentNotice(messages: $0, votes: $1, tasks: $2) }
 
   /// `{messages, votes, tasks}`.
-  public var json: StateValue { AgentNotice.form.json(of: self) }
+  package var json: StateValue { AgentNotice.form.json(of: self) }
 }

@@ -52,7 +52,7 @@ extension TopologyPage {
     TopologyPage(plan: $0, shape: $1, members: $3, linkCount: $2, path: $4, next: $5, revision: $6)
   }
 
-  public var json: StateValue { TopologyPage.form.json(of: self) }
+  package var json: StateValue { TopologyPage.form.json(of: self) }
 
   package init(answer fields: WireObject) throws(WireError) { self = try TopologyPage.form.read(fields) }
 }

@@ -1,10 +1,10 @@
-public import MoaiFlow
+package import MoaiFlow
 
 /// What an engine must offer so that several hubs can keep journals in it together: ordered logs of blobs, runs of blobs, and small records
 /// under names that only who knows the last one can replace.
 ///
 /// It knows nothing of entries and checkpoints, and ``ClusterStore`` nothing of the engine. `MoaiFlowNATS` has one on NATS JetStream.
-public protocol BlobStore: Sendable {
+package protocol BlobStore: Sendable {
   /// What a log takes in one blob at most, in bytes.
   var blobLimit: Int { get }
 
@@ -62,31 +62,31 @@ public protocol BlobStore: Sendable {
 
 /// Defaults for engines without replicas that can fall behind.
 extension BlobStore {
-  public func confirmedEnd(of epoch: Epoch) async throws(BlobError) -> UInt64 { try await end(of: epoch) }
+  package func confirmedEnd(of epoch: Epoch) async throws(BlobError) -> UInt64 { try await end(of: epoch) }
 
-  public func confirmRecords() async throws(BlobError) {}
+  package func confirmRecords() async throws(BlobError) {}
 }
 
 /// A swarm's record as it is stored.
-public struct BlobRecord: Sendable, Hashable {
-  public let version: UInt64
-  public let bytes: [UInt8]
+package struct BlobRecord: Sendable, Hashable {
+  package let version: UInt64
+  package let bytes: [UInt8]
 
-  public init(version: UInt64, bytes: [UInt8]) {
+  package init(version: UInt64, bytes: [UInt8]) {
     self.version = version
     self.bytes = bytes
   }
 }
 
 /// One blob of a log.
-public struct StoredBlob: Sendable, Hashable {
+package struct StoredBlob: Sendable, Hashable {
   /// Its place: 1 for the first one that the log ever had.
-  public let sequence: UInt64
+  package let sequence: UInt64
   /// The engine's time when it was stored, in milliseconds since 1970.
-  public let time: Int64
-  public let bytes: [UInt8]
+  package let time: Int64
+  package let bytes: [UInt8]
 
-  public init(sequence: UInt64, time: Int64, bytes: [UInt8]) {
+  package init(sequence: UInt64, time: Int64, bytes: [UInt8]) {
     self.sequence = sequence
     self.time = time
     self.bytes = bytes
@@ -94,7 +94,7 @@ public struct StoredBlob: Sendable, Hashable {
 }
 
 /// What an engine says of an append.
-public enum AppendAnswer: Sendable, Hashable {
+package enum AppendAnswer: Sendable, Hashable {
   /// It is durable, as far as the engine is; `time` is what ``StoredBlob`` has, if it is known already.
   case stored(at: UInt64, time: Int64?)
   /// Refused: the writer's last blob stands somewhere else; 0: it was trimmed, or there is none.
@@ -112,7 +112,7 @@ public enum AppendAnswer: Sendable, Hashable {
 }
 
 /// Why an engine did not do what it was asked.
-public enum BlobError: Error, Sendable, Hashable {
+package enum BlobError: Error, Sendable, Hashable {
   /// There is no such log.
   case absent
   /// Nobody answered in time.
@@ -122,7 +122,7 @@ public enum BlobError: Error, Sendable, Hashable {
 }
 
 extension BlobError: CustomStringConvertible {
-  public var description: String {
+  package var description: String {
     switch self {
     case .absent: "it is not there"
     case .unreachable(let what), .full(let what), .refused(let what): what

@@ -8,7 +8,7 @@ extension AccessToken {
   ]
 
   /// `{id, role, swarm?, agent?, covers?, note?, created_at, expires_at?, requests_per_s?}`.
-  public var json: StateValue { fields.json }
+  package var json: StateValue { fields.json }
 
   /// The same with the hash, as the file has it.
   var stored: StateValue {
@@ -80,7 +80,7 @@ extension TokenGrant {
   }
 
   /// As `init(fields:)` reads it.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     fields.add("role", text: role.rawValue)
     fields.add("swarm", swarm.map { .string($0.name) })
@@ -100,7 +100,7 @@ extension TokenGrant {
   ]
 
   /// A second to ten years, in milliseconds.
-  public static let lifetimes: ClosedRange<Int64> = 1_000...(3_653 * 24 * 60 * 60 * 1_000)
+  package static let lifetimes: ClosedRange<Int64> = 1_000...(3_653 * 24 * 60 * 60 * 1_000)
 }
 
 extension WireObject {

@@ -9,7 +9,7 @@ public import MoaiFlow
 /// after a pause.
 ///
 /// The hubs share one note. Tokens that do not fit into it are valid only at their own hub, until there is room.
-public actor SharedTokens {
+package actor SharedTokens {
   package static let note = "tokens"
 
   private let file: TokenFile
@@ -17,7 +17,7 @@ public actor SharedTokens {
   private let logger: Logger?
   private var seen: (version: UInt64, stamp: FileStamp)?
 
-  public init(_ file: TokenFile, _ notes: any SharedNotes) {
+  package init(_ file: TokenFile, _ notes: any SharedNotes) {
     self.file = file
     self.notes = notes
     logger = nil
@@ -42,7 +42,7 @@ public actor SharedTokens {
   /// - Returns: whether the file has changed.
   /// - Throws: `HubFileError`, or `JournalError` while the engine does not answer.
   @discardableResult
-  public func synchronise() async throws -> Bool {
+  package func synchronise() async throws -> Bool {
     while true {
       let shared = try await notes.note(SharedTokens.note)
       let stamp = file.stamp

@@ -51,7 +51,7 @@ public struct TokenIssuer: Sendable, Hashable {
   func acceptsSameTokens(as other: TokenIssuer) -> Bool { publicKey == other.publicKey && audience == other.audience }
 
   /// `{id, audience, public_key}`. The key is the middle line of its PEM file.
-  public var json: StateValue {
+  package var json: StateValue {
     [
       "id": StateValue(id.description), "audience": StateValue(audience),
       "public_key": StateValue(Base64.text(Self.keyPrefix + publicKey)),

@@ -3,7 +3,7 @@ import MoaiFlow
 
 /// What of a hub's configuration decides about swarms, and so is the same at all hubs that share them. Addresses, files, the log and
 /// the times of connections are each hub's own.
-public enum HubSetting: String, Sendable, Hashable, CaseIterable {
+package enum HubSetting: String, Sendable, Hashable, CaseIterable {
   case retention
   case failureDetection = "failure_detection"
   case askAfter = "ask_after_ms"

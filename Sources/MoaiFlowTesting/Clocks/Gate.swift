@@ -5,7 +5,7 @@ import Synchronization
 #endif
 
 /// A place where calls wait while it is closed, and where a test waits until some do.
-public final class Gate: Sendable {
+package final class Gate: Sendable {
   private struct State {
     var isClosed = false
     var held: [CheckedContinuation<Void, Never>] = []
@@ -14,15 +14,15 @@ public final class Gate: Sendable {
 
   private let state = Mutex(State())
 
-  public init() {}
+  package init() {}
 
   /// How many calls wait.
-  public var heldCount: Int { state.withLock { $0.held.count } }
+  package var heldCount: Int { state.withLock { $0.held.count } }
 
-  public func close() { state.withLock { $0.isClosed = true } }
+  package func close() { state.withLock { $0.isClosed = true } }
 
   /// Lets everybody through, now and from now on.
-  public func open() {
+  package func open() {
     let held = state.withLock { state in
       defer { state.held = [] }
       state.isClosed = false
@@ -32,7 +32,7 @@ public final class Gate: Sendable {
   }
 
   /// Lets those through who are held now; the gate stays as it is.
-  public func letThrough() {
+  package func letThrough() {
     let held = state.withLock { state in
       defer { state.held = [] }
       return state.held
@@ -41,7 +41,7 @@ public final class Gate: Sendable {
   }
 
   /// Returns at once if the gate is open, else when it opens.
-  public func pass() async {
+  package func pass() async {
     await withCheckedContinuation { continuation in
       let watchers = state.withLock { state -> [CheckedContinuation<Void, Never>]? in
         guard state.isClosed else { return nil }
@@ -55,7 +55,7 @@ public final class Gate: Sendable {
   }
 
   /// Returns as soon as somebody is held.
-  public func untilHeld() async {
+  package func untilHeld() async {
     await withCheckedContinuation { continuation in
       let isHeld = state.withLock { state in
         if !state.held.isEmpty { return true }

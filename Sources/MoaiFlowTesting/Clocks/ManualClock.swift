@@ -8,14 +8,14 @@ import Synchronization
 ///
 /// ``untilSleeping(_:)`` returns once somebody sleeps on the clock, so a test knows that a deadline is set before it lets
 /// it pass, without sleeping itself.
-public final class ManualClock: Clock, Sendable {
-  public struct Instant: InstantProtocol {
+package final class ManualClock: Clock, Sendable {
+  package struct Instant: InstantProtocol {
     /// Since the clock was made.
-    public let offset: Duration
+    package let offset: Duration
 
-    public func advanced(by duration: Duration) -> Instant { Instant(offset: offset + duration) }
-    public func duration(to other: Instant) -> Duration { other.offset - offset }
-    public static func < (left: Instant, right: Instant) -> Bool { left.offset < right.offset }
+    package func advanced(by duration: Duration) -> Instant { Instant(offset: offset + duration) }
+    package func duration(to other: Instant) -> Duration { other.offset - offset }
+    package static func < (left: Instant, right: Instant) -> Bool { left.offset < right.offset }
   }
 
   private struct Sleeper {
@@ -47,15 +47,15 @@ public final class ManualClock: Clock, Sendable {
 
   private let state = Mutex(State())
 
-  public init() {}
+  package init() {}
 
-  public var now: Instant { state.withLock { $0.now } }
-  public var minimumResolution: Duration { .nanoseconds(1) }
+  package var now: Instant { state.withLock { $0.now } }
+  package var minimumResolution: Duration { .nanoseconds(1) }
 
   /// Tasks that sleep on the clock.
-  public var sleepers: Int { state.withLock { $0.sleepers.count } }
+  package var sleepers: Int { state.withLock { $0.sleepers.count } }
 
-  public func sleep(until deadline: Instant, tolerance: Duration? = nil) async throws {
+  package func sleep(until deadline: Instant, tolerance: Duration? = nil) async throws {
     let id = state.withLock { state in
       state.nextID += 1
       return state.nextID
@@ -92,7 +92,7 @@ public final class ManualClock: Clock, Sendable {
   }
 
   /// Moves the clock and wakes, in the order of their deadlines, those whose deadline has come.
-  public func advance(by duration: Duration) {
+  package func advance(by duration: Duration) {
     let awake = state.withLock { state in
       state.now = state.now.advanced(by: duration)
       let now = state.now
@@ -104,7 +104,7 @@ public final class ManualClock: Clock, Sendable {
   }
 
   /// Returns as soon as at least `count` tasks sleep on the clock.
-  public func untilSleeping(_ count: Int = 1) async {
+  package func untilSleeping(_ count: Int = 1) async {
     await withCheckedContinuation { continuation in
       let isThere = state.withLock { state in
         if state.sleepers.count >= count { return true }

@@ -1,4 +1,4 @@
-public import MoaiFlow
+package import MoaiFlow
 import Synchronization
 
 /// What a disk may do to everything that is written, for as long as it lasts.
@@ -12,7 +12,7 @@ public enum DiskFault: Sendable, CaseIterable {
 }
 
 /// The disk below journals in memory: it fails from one call to the next, and until then does nothing.
-public final class FaultyDisk: Sendable {
+package final class FaultyDisk: Sendable {
   private struct State {
     var fault: DiskFault?
     /// The last entry that is known to be stored, while what came after it is in doubt.
@@ -21,10 +21,10 @@ public final class FaultyDisk: Sendable {
 
   private let state = Mutex(State())
 
-  public init() {}
+  package init() {}
 
-  public func fail(_ fault: DiskFault) { state.withLock { $0.fault = fault } }
-  public func mend() { state.withLock { $0 = State() } }
+  package func fail(_ fault: DiskFault) { state.withLock { $0.fault = fault } }
+  package func mend() { state.withLock { $0 = State() } }
 
   /// Stores what `body` stores, and fails as the disk does.
   func write<Value>(
@@ -54,45 +54,45 @@ public final class FaultyDisk: Sendable {
 }
 
 /// A store on such a disk.
-public final class FaultyStore: JournalStore {
-  public let disk = FaultyDisk()
+package final class FaultyStore: JournalStore {
+  package let disk = FaultyDisk()
   /// What it keeps its journals in.
-  public let store: any JournalStore
+  package let store: any JournalStore
 
-  public init(_ store: any JournalStore) {
+  package init(_ store: any JournalStore) {
     self.store = store
   }
 
-  public func swarms() async throws(JournalError) -> [SwarmName] { try await store.swarms() }
+  package func swarms() async throws(JournalError) -> [SwarmName] { try await store.swarms() }
 
-  public func create(_ swarm: SwarmName) async throws(JournalError) -> any Journal {
+  package func create(_ swarm: SwarmName) async throws(JournalError) -> any Journal {
     FaultyJournal(try await store.create(swarm), disk: disk)
   }
 
-  public func open(_ swarm: SwarmName) async throws(JournalError) -> any Journal {
+  package func open(_ swarm: SwarmName) async throws(JournalError) -> any Journal {
     FaultyJournal(try await store.open(swarm), disk: disk)
   }
 
-  public func delete(_ swarm: SwarmName) async throws(JournalError) { try await store.delete(swarm) }
+  package func delete(_ swarm: SwarmName) async throws(JournalError) { try await store.delete(swarm) }
 
-  public func restore(
+  package func restore(
     _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>
   ) async throws(JournalError) -> any Journal {
     FaultyJournal(try await store.restore(swarm, checkpoint: checkpoint, entries: entries), disk: disk)
   }
 
-  public func restore(
+  package func restore(
     _ swarm: SwarmName, checkpoint: RestoredCheckpoint?, entries: Pages<JournalEntry>, after past: [PastEpoch]
   ) async throws(JournalError) -> any Journal {
     FaultyJournal(try await store.restore(swarm, checkpoint: checkpoint, entries: entries, after: past), disk: disk)
   }
 
-  public func close() async throws(JournalError) { try await store.close() }
+  package func close() async throws(JournalError) { try await store.close() }
 }
 
 extension JournalContract.Disk {
   /// That of a ``FaultyStore``.
-  public static var faulty: Self {
+  package static var faulty: Self {
     Self(
       fail: { store, fault throws(JournalError) in try disk(of: store).fail(fault) },
       mend: { store throws(JournalError) in try disk(of: store).mend() })

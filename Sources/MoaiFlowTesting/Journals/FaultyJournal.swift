@@ -1,12 +1,12 @@
-public import MoaiFlow
+package import MoaiFlow
 import Synchronization
 
 /// A journal over another one that fails, cuts and waits as a test's script says; without a script it only passes on.
 ///
 /// Scripts are queues: each call takes the next step of its queue, and once a queue is empty the calls succeed.
-public final class FaultyJournal: Journal {
+package final class FaultyJournal: Journal {
   /// What the next append does.
-  public enum AppendStep: Sendable {
+  package enum AppendStep: Sendable {
     case succeeds
     /// Throws and stores nothing.
     case refuses(JournalError)
@@ -32,40 +32,40 @@ public final class FaultyJournal: Journal {
   private let disk: FaultyDisk
   private let script = Mutex(Script())
   /// Closed gates hold the calls that arrive at them.
-  public let appendGate = Gate()
-  public let saveGate = Gate()
-  public let readGate = Gate()
+  package let appendGate = Gate()
+  package let saveGate = Gate()
+  package let readGate = Gate()
   /// While it is closed, nobody hears of what other processes append.
-  public let waitGate = Gate()
+  package let waitGate = Gate()
 
-  public convenience init(_ journal: any Journal) {
+  package convenience init(_ journal: any Journal) {
     self.init(journal, disk: FaultyDisk())
   }
 
   /// The disk fails for a while, and not by script.
-  public init(_ journal: any Journal, disk: FaultyDisk) {
+  package init(_ journal: any Journal, disk: FaultyDisk) {
     self.journal = journal
     self.disk = disk
   }
 
-  public func willAppend(_ steps: AppendStep...) { script.withLock { $0.appends += steps } }
-  public func willFailReads(_ errors: JournalError...) { script.withLock { $0.reads += errors } }
-  public func willFailTrims(_ errors: JournalError...) { script.withLock { $0.trims += errors } }
-  public func willFailSaves(_ errors: JournalError...) { script.withLock { $0.saves += errors } }
+  package func willAppend(_ steps: AppendStep...) { script.withLock { $0.appends += steps } }
+  package func willFailReads(_ errors: JournalError...) { script.withLock { $0.reads += errors } }
+  package func willFailTrims(_ errors: JournalError...) { script.withLock { $0.trims += errors } }
+  package func willFailSaves(_ errors: JournalError...) { script.withLock { $0.saves += errors } }
 
   /// Another process saves these checkpoints, one before each of the next pages of records.
-  public func willFindSaved(_ updates: CheckpointUpdate...) { script.withLock { $0.savesOfOthers += updates } }
+  package func willFindSaved(_ updates: CheckpointUpdate...) { script.withLock { $0.savesOfOthers += updates } }
 
-  public var epoch: Epoch { journal.epoch }
-  public var pastEpochs: [PastEpoch] { journal.pastEpochs }
-  public var neighbours: (any Neighbours)? { journal.neighbours }
+  package var epoch: Epoch { journal.epoch }
+  package var pastEpochs: [PastEpoch] { journal.pastEpochs }
+  package var neighbours: (any Neighbours)? { journal.neighbours }
 
-  public func wait(after revision: Revision) async throws(JournalError) {
+  package func wait(after revision: Revision) async throws(JournalError) {
     await waitGate.pass()
     try await journal.wait(after: revision)
   }
 
-  public func append(_ entries: [[UInt8]]) async throws(JournalError) -> Appended {
+  package func append(_ entries: [[UInt8]]) async throws(JournalError) -> Appended {
     await appendGate.pass()
     let step = script.withLock { $0.appends.isEmpty ? .succeeds : $0.appends.removeFirst() }
     switch step {
@@ -85,7 +85,7 @@ public final class FaultyJournal: Journal {
     }
   }
 
-  public func read(
+  package func read(
     after revision: Revision, entryLimit: Int, byteLimit: Int
   ) async throws(JournalError) -> [JournalEntry] {
     await readGate.pass()
@@ -93,24 +93,24 @@ public final class FaultyJournal: Journal {
     return try disk.known(try await journal.read(after: revision, entryLimit: entryLimit, byteLimit: byteLimit))
   }
 
-  public func head() async throws(JournalError) -> Revision {
+  package func head() async throws(JournalError) -> Revision {
     _ = try disk.known([])
     return try await journal.head()
   }
 
-  public func horizon() async throws(JournalError) -> Revision { try await journal.horizon() }
+  package func horizon() async throws(JournalError) -> Revision { try await journal.horizon() }
 
-  public func save(_ checkpoint: CheckpointUpdate) async throws(JournalError) {
+  package func save(_ checkpoint: CheckpointUpdate) async throws(JournalError) {
     await saveGate.pass()
     if let error = script.withLock({ $0.saves.isEmpty ? nil : $0.saves.removeFirst() }) { throw error }
     try await disk.write(to: journal) { () throws(JournalError) in try await journal.save(checkpoint) }
   }
 
-  public func checkpoint() async throws(JournalError) -> CheckpointHeader? { try await journal.checkpoint() }
+  package func checkpoint() async throws(JournalError) -> CheckpointHeader? { try await journal.checkpoint() }
 
-  public func checkpoints() async throws(JournalError) -> [CheckpointHeader] { try await journal.checkpoints() }
+  package func checkpoints() async throws(JournalError) -> [CheckpointHeader] { try await journal.checkpoints() }
 
-  public func checkpointRecords(
+  package func checkpointRecords(
     of revision: Revision, after position: CheckpointRecord.Position?, limit: Int
   ) async throws(JournalError) -> [CheckpointRecord] {
     if position != nil,
@@ -121,16 +121,16 @@ public final class FaultyJournal: Journal {
     return try await journal.checkpointRecords(of: revision, after: position, limit: limit)
   }
 
-  public func trim(to floor: Revision) async throws(JournalError) {
+  package func trim(to floor: Revision) async throws(JournalError) {
     if let error = script.withLock({ $0.trims.isEmpty ? nil : $0.trims.removeFirst() }) { throw error }
     try await journal.trim(to: floor)
   }
 
-  public func damagedEntry(at revision: Revision) async throws(JournalError) -> DamagedEntry? {
+  package func damagedEntry(at revision: Revision) async throws(JournalError) -> DamagedEntry? {
     try await journal.damagedEntry(at: revision)
   }
 
-  public func skip(
+  package func skip(
     _ revision: Revision, replacement payload: [UInt8], evenIfIntact: Bool
   ) async throws(JournalError) {
     try await journal.skip(revision, replacement: payload, evenIfIntact: evenIfIntact)

@@ -6,7 +6,7 @@ import MoaiCRDT
 /// assertion is refused, and no schema is ever fetched.
 public struct KeySchema: Sendable, Hashable {
   /// The most bytes of JSON in a schema.
-  public static let byteLimit = 256 << 10
+  package static let byteLimit = 256 << 10
 
   public let json: StateValue
   /// Identifies the schema in a ``SchemaVerdict``.

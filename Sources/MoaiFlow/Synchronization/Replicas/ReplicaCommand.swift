@@ -1,7 +1,7 @@
-public import MoaiCRDT
+package import MoaiCRDT
 
 /// What offline replicas ask of the journal (rules §4.6, §5.6).
-public enum ReplicaCommand: Sendable, Hashable {
+package enum ReplicaCommand: Sendable, Hashable {
   /// The next delta of a replica. Author: the replica's agent.
   case delta(ReplicaDelta)
   /// Reserves a part of the way to a counter's bound, to be spent while the replica is away.
@@ -16,7 +16,7 @@ public enum ReplicaCommand: Sendable, Hashable {
 }
 
 extension ReplicaCommand {
-  public var replica: ReplicaID {
+  package var replica: ReplicaID {
     switch self {
     case .delta(let delta): delta.replica
     case .reserve(let replica, _, _), .close(let replica), .resolve(let replica, _), .announce(let replica, _): replica

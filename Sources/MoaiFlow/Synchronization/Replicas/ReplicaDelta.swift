@@ -18,7 +18,7 @@ public struct ReplicaDelta: Sendable, Hashable {
   /// The replica's clock.
   public let timestamp: Timestamp
   /// Neither bases nor conditions: `base` and `seen` are those of all of them.
-  public let writes: [KeyWrite]
+  package let writes: [KeyWrite]
 
   /// Operations in one delta at most, each key counted as one more.
   public static let numberLimit = StatePlanner.operationLimit
@@ -30,7 +30,7 @@ public struct ReplicaDelta: Sendable, Hashable {
   /// JSON values that its writes hold at most. A request may have few more, and the delta's own fields are values, too.
   static let valueLimit = JSONLimits.default.elements / 10 * 9
 
-  public init(
+  package init(
     replica: ReplicaID, first: UInt64, base: Cursor?, seen: VectorClock<ReplicaID>, previousHash: UInt64,
     timestamp: Timestamp, writes: [KeyWrite]
   ) {

@@ -1,7 +1,7 @@
 public import MoaiCRDT
 
 /// The answer to a replica's command that the journal took.
-public enum ReplicaOutcome: Sendable, Hashable {
+package enum ReplicaOutcome: Sendable, Hashable {
   /// The delta's writes are in the state.
   case merged(StateOutcome)
   /// A rule refused the delta's writes: its numbers are used, its content is kept and listed until somebody resolves it.

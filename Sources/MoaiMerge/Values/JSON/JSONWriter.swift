@@ -58,7 +58,7 @@ public struct JSONWriter: Sendable {
   }
 
   /// A line feed, for texts that hold one document a line.
-  public mutating func endLine() {
+  package mutating func endLine() {
     bytes.append(UInt8(ascii: "\n"))
   }
 
