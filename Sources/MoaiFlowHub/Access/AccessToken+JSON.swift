@@ -1,5 +1,5 @@
 import MoaiCRDT
-public import MoaiFlow
+package import MoaiFlow
 
 extension AccessToken {
   static let answered: [JSONSchema.Field] = [

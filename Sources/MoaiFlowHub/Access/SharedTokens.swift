@@ -1,7 +1,7 @@
 import Foundation
 import Logging
 import MoaiCRDT
-public import MoaiFlow
+package import MoaiFlow
 
 /// Keeps a hub's token file equal to those of all hubs that share its engine: what is made or revoked at one of them holds at all.
 ///
