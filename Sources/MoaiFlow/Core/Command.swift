@@ -3,8 +3,7 @@ package import MoaiCRDT
 /// What an entry asks for, in the form that applies without history: one case per facet.
 ///
 /// The tags in the binary form never change.
-@nonexhaustive(warn)
-public enum Command: Sendable, Hashable {
+package enum Command: Sendable, Hashable {
   case state(StateCommand)
   // The others are indirect: each entry would be as large as the largest of them.
   indirect case settings(SettingsCommand)

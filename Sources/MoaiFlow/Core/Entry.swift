@@ -4,7 +4,7 @@ import MoaiCRDT
 ///
 /// The engine adds the revision and the time of the append. The entry holds everything that applying it needs, so every
 /// hub and every replay gets the same result.
-public struct Entry: Sendable, Hashable {
+package struct Entry: Sendable, Hashable {
   /// What the author has chosen beside the command. The raw values are stored.
   package struct Choices: OptionSet, Sendable, Hashable {
     package let rawValue: UInt8
@@ -21,12 +21,12 @@ public struct Entry: Sendable, Hashable {
     static let all: Choices = [.separatesFiles, .prunesDeadTasks, .prunesResponses]
   }
 
-  public let author: AgentID
+  package let author: AgentID
   /// The host that acted for the author, if any.
-  public let via: AgentID?
-  public let id: CommandID
+  package let via: AgentID?
+  package let id: CommandID
   /// A hash of the submitted request. Reusing a command ID for another request is the caller's error.
-  public let requestHash: UInt64
+  package let requestHash: UInt64
   package var action: Action
   package var rules = EntryRules.current
   package var choices: Choices
@@ -47,7 +47,7 @@ public struct Entry: Sendable, Hashable {
     }
   }
 
-  public init(author: AgentID, via: AgentID? = nil, id: CommandID, requestHash: UInt64, command: Command) {
+  package init(author: AgentID, via: AgentID? = nil, id: CommandID, requestHash: UInt64, command: Command) {
     self.init(author: author, via: via, id: id, requestHash: requestHash, action: Action(command))
   }
 

@@ -1,4 +1,4 @@
-public import MoaiCRDT
+package import MoaiCRDT
 
 // The bytes of an entry (`docs/internals/Encoding.md`, "Entries").
 extension Entry {
@@ -30,7 +30,7 @@ extension Entry {
   }
 
   /// The bytes that the journal stores.
-  public func encoded() -> [UInt8] {
+  package func encoded() -> [UInt8] {
     var writer = ByteWriter(reservingCapacity: 96)
     writer.varint(Entry.version)
     writer.varint(rules.rawValue)
@@ -50,7 +50,7 @@ extension Entry {
   }
 
   /// Reads a stored entry of any version. For any other bytes, the error names the field and the offset.
-  public init(decoding bytes: [UInt8]) throws(DecodingFailure) {
+  package init(decoding bytes: [UInt8]) throws(DecodingFailure) {
     var reader = ByteReader(bytes)
     switch try reader.varint("entry.version") {
     case Entry.version: try self.init(from: &reader)
