@@ -40,7 +40,7 @@ struct WholeValue {
   /// The operations that turn an old value into this value.
   ///
   /// Writes come before removals, and each group is sorted by part. Do not change this order: a vote's fallback plans
-  /// its write while an entry is applied, so released journals depend on it.
+  /// its write while an entry is applied, so stored journals depend on it.
   ///
   /// - Parameters:
   ///   - oldParts: the distinct parts to remove unless this value has them.

@@ -70,7 +70,7 @@ public struct WriteRequest: Sendable, Hashable {
     case delete
   }
 
-  /// The kind of the write. Unlike the released ``Content``, it can gain a case.
+  /// The kind of the write, including those that only the swarm builds.
   package enum Change: Sendable, Hashable {
     case plain(Content)
     indirect case document(DocumentWrite)

@@ -110,13 +110,6 @@ public struct MergeRules: Sendable, Hashable {
     return rules
   }
 
-  /// Whether a rule is `lines` or names a format. Release 0.5.0 cannot read such rules.
-  package var describesTexts: Bool {
-    entries.contains { if case .format = $0.rule { true } else { $0.rule == .lines } }
-  }
-
-  package var hasTypedTexts: Bool { entries.contains { $0.rule == .text } }
-
   /// Whether the string at a path merges by characters.
   package func isTyped(_ path: DocumentPath) -> Bool {
     guard !isEmpty, rule(at: path.segments) == .text else { return false }
