@@ -7,7 +7,7 @@ struct Bench: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     abstract: "Measure this machine on fixed work, and check that the work came out right.",
     discussion: """
-      Suites: lattices (W1 to W7: resolve, merge, exchange), core (W8: apply, replay, open), changes (how costs grow with what \
+      Suites: lattices (W1 to W7: resolve, merge, converge), core (W8: apply, replay, open), changes (how costs grow with what \
       exists), journal (durable writes), json, typed (tokens in a typed document), hub (a hub over loopback; needs 12,000 open files), work \
       (tasks and heartbeats), votes (and topologies), cluster (durable writes on NATS; needs nats-server), all. Figures without a \
       hub are medians of three rounds; docs/Performance.md says what was measured elsewhere. Take durable figures on an idle machine.
@@ -63,8 +63,8 @@ extension Bench.Suite {
       try BenchRounds.medians(of: [
         ResolveBench(.threeByTime), ResolveBench(.hundredByTime), ResolveBench(.threeByClock),
         ResolveBench(.sixteenByClock), CounterMergeBench(), SetMergeBench(), SetDeltaBench(), MapMergeBench(),
-        MapDeltaBench(keys: MapDeltaBench.changes / 10), MapDeltaBench(keys: MapDeltaBench.changes), ConvergenceBench(),
-      ])
+        MapDeltaBench(keys: MapDeltaBench.changes / 10), MapDeltaBench(keys: MapDeltaBench.changes),
+      ]) + (try await ConvergenceBench().run())
     case .core:
       try BenchRounds.medians(of: [CoreBench(entries: BenchSize.of(1_000_000), keys: BenchSize.of(100_000))])
         + (try await OpenBench(keys: BenchSize.of(1_000_000), tail: BenchSize.of(5_000)).run())

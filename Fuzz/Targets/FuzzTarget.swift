@@ -40,7 +40,7 @@ package struct Finding: Error, CustomStringConvertible {
 package var fuzzTargets: [any FuzzTarget.Type] {
   [
     LatticeTarget.self, JSONTarget.self, ResolverTarget.self, EntryTarget.self, CheckpointTarget.self,
-    ExportTarget.self, TextTarget.self, ReplicaTarget.self, AnswerTarget.self,
+    ExportTarget.self, TextTarget.self, AnswerTarget.self,
     SavedTextTarget.self,
     MessageTarget.self, SetupTarget.self, ClusterTarget.self, HookTarget.self, PatternTarget.self,
     HTTPTarget.self, RunnerTarget.self, PlanTarget.self, DialogueTarget.self, SandboxTarget.self,

@@ -9,8 +9,6 @@ struct SampleSwarm {
   let entries: [JournalEntry]
   /// The swarm after the last of them.
   let state: SwarmState
-  /// All that is in it, as an offline replica takes it.
-  let pass: [ChangesPage]
   /// What is asked of a swarm, as a hub answers it.
   let answers: [StateValue]
 
@@ -27,7 +25,6 @@ struct SampleSwarm {
     guard case .changes(let page) = try await swarm.answer(.changes(.init(since: .beginning, withOrigins: true))) else {
       throw Finding("a question for changes is answered by something else")
     }
-    pass = [page]
     answers = try await SampleSwarm.answers(of: swarm, page)
     let journal = try await store.open(.default)
     let bob = try AgentID("bob")
@@ -234,21 +231,33 @@ struct SampleSwarm {
 
   /// The commands of an offline replica, including refused deltas.
   private static func fillOffline(_ swarm: Swarm) async throws {
-    let ids = Counter(0xA0)
-    let sources = Replica.Sources(now: { 1_700_000_000_000 }, newID: { ReplicaID(UInt64(ids.next())) })
-    let carol = try await Replica.open(as: "bob", in: InMemoryReplicaStore(), sources: sources)
-    try await carol.exchange(with: swarm)
-    try await carol.reserve(CounterRight(down: 1, up: 2), of: "stock/bolts", from: swarm)
-    try await carol.increment("stock/bolts", by: -1)
-    try await carol.perform([
-      WriteRequest(try StateKey("tasks"), .operations([.add("offline"), .remove(1)])),
-      WriteRequest(try StateKey("plan"), .operations([.put(field: "risk", 0), .removeField("cost")])),
-    ])
-    try await carol.add("other", to: "fresh")
-    try await carol.delete("note")
+    let (bob, replica, bolts) = (try AgentID("bob"), ReplicaID(0xA1), try StateKey("stock/bolts"))
+    let base = try await swarm.status().cursor
+    for command in [.reserve(replica, bolts, CounterRight(down: 1, up: 2)), .announce(ReplicaID(0xA2), upTo: 3)]
+      as [ReplicaCommand]
+    {
+      _ = try await swarm.perform(Request(author: bob, body: .replica(command)))
+    }
+    let writes: [[KeyWrite]] = [
+      [KeyWrite(key: bolts, content: .operations([.increment(-1)]))],
+      [
+        KeyWrite(key: try StateKey("tasks"), content: .operations([.add("offline"), .remove(1)])),
+        KeyWrite(key: try StateKey("plan"), content: .operations([.put(field: "risk", 0), .removeField("cost")])),
+      ],
+      [KeyWrite(key: try StateKey("fresh"), content: .operations([.add("other")]))],
+      [KeyWrite(key: try StateKey("note"), content: .delete)],
+    ]
+    var deltas: [ReplicaDelta] = []
+    for writes in writes {
+      deltas.append(
+        ReplicaDelta(
+          replica: replica, first: (deltas.last?.last ?? 0) + 1, base: base, seen: VectorClock([]),
+          previousHash: deltas.last?.hash ?? 0, timestamp: Timestamp(milliseconds: 1_700_000_000_000), writes: writes))
+    }
     try await swarm.join(as: "alice").state.increment("fresh")
-    for kept in try await carol.exchange(with: swarm).refused { try await carol.resolve(kept, with: swarm) }
-    try await swarm.closeReplica(carol.id)
+    _ = try await swarm.send(deltas, as: bob)
+    try await swarm.resolveDelta(deltas[2].first, of: replica, as: bob)
+    try await swarm.closeReplica(replica)
   }
 }
 

@@ -28,7 +28,6 @@ extension NameError: LocalizedError { public var errorDescription: String? { des
 extension QuestionRefusal: LocalizedError { public var errorDescription: String? { description } }
 extension Refusal: LocalizedError { public var errorDescription: String? { description } }
 extension RejectedEdits: LocalizedError { public var errorDescription: String? { description } }
-extension ReplicaError: LocalizedError { public var errorDescription: String? { description } }
 extension ReplicaRefusal: LocalizedError { public var errorDescription: String? { description } }
 extension ReservationRefusal: LocalizedError { public var errorDescription: String? { description } }
 extension ResolutionError: LocalizedError { public var errorDescription: String? { description } }

@@ -14,11 +14,6 @@ extension HubSwarm {
     case .delta(let delta):
       guard let outcome = try await send([delta], as: author, via: nil).first else { throw .busy }
       return outcome
-    case .reserve(let replica, let key, let right):
-      body.add("replica", text: replica.description)
-      body.add("amount", .int(right.down))
-      body.add("up", .int(right.up))
-      sent = call(.post, "state", key.description, "rights", body: body.json)
     case .close(let replica):
       sent = call(
         .delete, "replicas", replica.description,
@@ -26,9 +21,7 @@ extension HubSwarm {
     case .resolve(let replica, let first):
       body.add("n", integer: first)
       sent = call(.post, "replicas", replica.description, "resolve", body: body.json)
-    case .announce(let replica, let last):
-      body.add("n", integer: last)
-      sent = call(.post, "replicas", replica.description, "announce", body: body.json)
+    case .reserve, .announce: throw .invalid(field: "/replica", "only stored journals have this command")
     }
     return try await outcome(of: sent, id) {
       Outcome(revision: 0, isRepeat: false, replica: try ReplicaOutcome(answer: $0))

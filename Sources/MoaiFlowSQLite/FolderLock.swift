@@ -46,6 +46,25 @@ package final class FolderLock: Sendable {
     record(previousPageState)
   }
 
+  /// Keeps every store from opening the folder during `body`, without creating or changing the lock file.
+  ///
+  /// - Throws: `.locked` naming the holder.
+  static func whileUnheld(_ folder: String, _ body: () throws(JournalError) -> Void) throws(JournalError) {
+    let lockFile = path(in: folder)
+    let descriptor = open(lockFile, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
+    guard descriptor >= 0 else {
+      guard errno == ENOENT else { throw JournalError(errno: errno, path: lockFile) }
+      return try body()
+    }
+    defer { close(descriptor) }
+    guard flock(descriptor, LOCK_SH | LOCK_NB) == 0 else {
+      guard errno == EWOULDBLOCK else { throw JournalError(errno: errno, path: lockFile) }
+      throw .locked(folder: folder, holder: note(in: descriptor) ?? "another process")
+    }
+    defer { flock(descriptor, LOCK_UN) }
+    try body()
+  }
+
   func record(_ state: PageState?) {
     descriptor.withLock { descriptor in
       if let descriptor { FolderLock.write(note: note + (state.map { "\($0.rawValue)\n" } ?? ""), to: descriptor) }

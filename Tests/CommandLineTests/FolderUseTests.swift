@@ -26,6 +26,7 @@ import Testing
     ("inbox", ["--receive"]), ("send", ["bob", "hello"]), ("propose", ["a plan"]), ("vote", [task, "for"]),
     ("proposals list", []),
     ("proposals show", [task]), ("replicas list", []), ("replicas refused", []),
+    ("replicas send", ["replica"]),
     ("replicas resolve", ["000000000000000e", "1"]), ("replicas close", ["000000000000000e"]), ("log", []),
     ("check", []), ("skip", ["1"]), ("backup", ["/dev/null/backup"]), ("export", []), ("token list", []),
     ("token revoke", ["000000000000000e"]), ("wait", ["--for", "1s"]), ("release", [lease]),

@@ -9,6 +9,7 @@ struct HelpTests {
   static let commands: [[String]] = [
     ["state"], ["swarms"], ["log"], ["check"], ["export"], ["import"],
     ["replicas"], ["replicas", "list"], ["replicas", "refused"], ["replicas", "resolve"], ["replicas", "close"],
+    ["replicas", "send"],
     ["skip"], ["backup"], ["restore"], ["move"], ["memory"], ["memory", "store"], ["memory", "retrieve"],
     ["memory", "delete"],
     ["memory", "list"],

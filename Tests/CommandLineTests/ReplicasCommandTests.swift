@@ -1,6 +1,7 @@
 import MoaiCRDT
 import MoaiFlow
 import MoaiFlowSQLite
+import MoaiFlowTesting
 import Testing
 
 @testable import ProcessTestSupport
@@ -20,13 +21,12 @@ struct ReplicasCommandTests {
     try moai("state", "add", "k", #""x""#).expectSuccess()
     let store = try await SQLiteStore(folder: moai.folder)
     let swarm = try await Swarm.open(in: store)
-    let replica = try await Replica.open(
-      as: "erin", in: InMemoryReplicaStore(),
-      sources: Replica.Sources(now: { 1_700_000_000_000 }, newID: { ReplicaID(0xAB) }))
-    try await replica.increment("k", by: 2)
-    try await replica.increment("c", by: 3)
-    let report = try await replica.exchange(with: swarm)
-    #expect(report.refused.count == 1)
+    var replica = ScriptedReplica(try AgentID("erin"), id: ReplicaID(0xAB))
+    for (key, amount) in [("k", 2), ("c", 3)] as [(String, Int64)] {
+      let write = KeyWrite(key: try StateKey(key), content: .operations([.increment(amount)]))
+      replica.write([write], at: Timestamp(milliseconds: 1_700_000_000_000))
+    }
+    _ = try await swarm.send(replica.deltas, as: replica.agent)
     try await swarm.close()
     try await store.close()
 

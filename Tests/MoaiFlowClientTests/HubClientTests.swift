@@ -264,36 +264,23 @@ struct HubClientTests {
     }
   }
 
-  @Test("§5.6 offline replicas exchange with a hub, survive their own restart, and end equal")
+  @Test("§5.6 two copies of a replica folder are uploaded to a hub, and their shared write counts once")
   func replicas() async throws {
-    let folder = try TemporaryFolder()
     let swarm = try client().swarm()
-    let boss = try swarm.join(as: "boss")
-    try await boss.state.set("m", to: ["a": 1], type: .map)
-    func open(_ agent: String) async throws -> (Replica, SQLiteReplicaStore) {
-      let store = try await SQLiteReplicaStore(folder: folder.path + "/" + agent)
-      return (try await Replica.open(as: agent, in: store, sources: .system), store)
+    func increment(_ amount: Int64, after replica: ScriptedReplica) throws -> ScriptedReplica {
+      var replica = replica
+      let write = KeyWrite(key: try StateKey("c"), content: .operations([.increment(amount)]))
+      replica.write([write], at: Timestamp(milliseconds: 1))
+      return replica
     }
-    var (alice, store) = try await open("alice")
-    try await alice.exchange(with: swarm)
-    try await alice.put(2, field: "b", in: "m")
-    try await alice.increment("c", by: 5)
-    try await store.close()
-    (alice, store) = try await open("alice")
-    let (bob, bobs) = try await open("bob")
-    try await bob.increment("c", by: 7)
-    let report = try await alice.exchange(with: swarm)
-    #expect(report.sent == 2 && report.refused.isEmpty)
-    try await bob.exchange(with: swarm)
-    try await alice.exchange(with: swarm)
-    for replica in [alice, bob] {
-      #expect(try await replica.read("c")?.value == 12)
-      #expect(try await replica.read("m")?.value == ["a": 1, "b": 2])
+    let shared = try increment(1, after: ScriptedReplica(try AgentID("alice"), id: ReplicaID(0xA)))
+    let folders = try [10, 100].map { try ReplicaFolder(try increment($0, after: shared).records) }
+    for (folder, sent) in zip(folders + folders, [2, 1, 0, 0]) {
+      let report = try await ReplicaUpload.send(folder, to: swarm)
+      #expect(report.sent == sent && report.failure == nil)
     }
-    #expect(try await swarm.state.read("c")?.value == 12)
-    #expect(try await swarm.replicas().map(\.owner.description).sorted() == ["alice", "bob"])
-    try await store.close()
-    try await bobs.close()
+    #expect(try await swarm.state.read("c")?.value == 111)
+    #expect(try await swarm.replicas().map(\.owner.description) == ["alice", "alice"])
   }
 
   @Test("§5.1 §5.2 agents with a session are asked by a full sync, and told its result")

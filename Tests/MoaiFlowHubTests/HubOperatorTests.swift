@@ -182,12 +182,9 @@ struct HubOperatorTests {
     #expect(1...4 ~= lines.count { $0.contains("a swarm cannot be opened") }, "\(lines)")
   }
 
-  @Test("§4.6 §5.6 a replica in any language reserves, sends and is closed with JSON alone")
+  @Test("§5.6 a replica's deltas are sent, and it is closed, with JSON alone")
   func replicaByHand() throws {
     let hub = try HubProcess(moai)
-    let settings = #"{"policies": [{"pattern": "budget", "crdt_type": "counter", "min": 0}]}"#
-    #expect(try hub("PUT", "/v1/swarms/default", settings).status == 200)
-    try hub("POST", "state/budget/ops", #"{"agent_id": "boss", "ops": [{"op": "increment", "by": 10}]}"#)
     let replica = "00000000000000aa"
     let delta = #"""
       {"n": 1, "previous_hash": "0000000000000000", "timestamp": "2026-01-01T00:00:00.000Z",
@@ -199,12 +196,8 @@ struct HubOperatorTests {
     let again = try hub("POST", "replicas/\(replica)/deltas", #"{"agent_id": "alice", "deltas": [\#(delta)]}"#).json()
     #expect(again["outcomes"]?.arrayValue?.first?["repeated"] == true)
     #expect(try hub("GET", "state/s").json()["value"] == ["x"])
-    let right = #"{"replica": "\#(replica)", "amount": 4, "agent_id": "alice"}"#
-    #expect(try hub("POST", "state/budget/rights", right).json()["reserved"] == ["down": 4, "up": 0])
-    let spend = #"{"agent_id": "boss", "ops": [{"op": "increment", "by": -7}]}"#
-    #expect(try hub("POST", "state/budget/ops", spend).code == "bound_exceeded", "4 of 10 are reserved")
     let status = try hub("GET", "replicas/\(replica)").json()
-    #expect(status["accepted_to"] == 2 && status["rights"] == ["budget": ["down": 4, "up": 0]])
+    #expect(status["accepted_to"] == 2)
     let gap = delta.replacing("\"n\": 1", with: "\"n\": 9")
     let refused = try hub("POST", "replicas/\(replica)/deltas", #"{"agent_id": "alice", "deltas": [\#(gap)]}"#)
     #expect(refused.status == 409 && refused.code == "out_of_order")

@@ -9,16 +9,6 @@ import Testing
 
 @Suite("SQLite replica store")
 struct SQLiteReplicaStoreTests {
-  private var sources: Replica.Sources {
-    let ids = Counter()
-    return Replica.Sources(now: { 1_700_000_000_000 }, newID: { ReplicaID(ids.next()) })
-  }
-
-  private final class Counter: Sendable {
-    private let value = Atomic<UInt64>(0)
-    func next() -> UInt64 { value.wrappingAdd(1, ordering: .relaxed).newValue }
-  }
-
   @Test("§5.6 the SQLite store keeps the contract of replica stores")
   func keepsTheContract() async throws {
     try await withFolder { base in
@@ -38,25 +28,6 @@ struct SQLiteReplicaStoreTests {
           return try await open(folder)
         })
       for violation in await contract.violations() { Issue.record("\(violation)") }
-    }
-  }
-
-  @Test("§5.6 a replica in a folder is the same after its process ends, and exchanges with a swarm in another folder")
-  func realFolders() async throws {
-    try await withFolder { folder in
-      let swarm = try await Swarm.open(in: try await SQLiteStore(folder: folder + "/swarm"))
-      var replica = try await Replica.open(
-        as: "alice", in: try await SQLiteReplicaStore(folder: folder + "/alice"), sources: sources)
-      for number in 0..<20 { try await replica.add(.int(Int64(number)), to: "s") }
-      try await replica.close()
-      await #expect(throws: ReplicaError.closed) { try await replica.add("late", to: "s") }
-      replica = try await Replica.open(
-        as: "alice", in: try await SQLiteReplicaStore(folder: folder + "/alice"), sources: sources)
-      #expect(await replica.unsentCount == 20)
-      try await replica.exchange(with: swarm)
-      #expect(try await swarm.state.read("s")?.value == .array((0..<20).map { .int(Int64($0)) }.sorted()))
-      #expect(try await replica.read("s")?.isPending == false)
-      try await replica.close()
     }
   }
 
@@ -84,7 +55,7 @@ struct SQLiteReplicaStoreTests {
     }
   }
 
-  @Test("§5.6 §10.1 a flipped bit in a replica gives an error or less, never anything wrong, never a crash")
+  @Test("§5.6 §10.1 a flipped bit in a store gives an error or less, never anything wrong, never a crash")
   func flippedBitAnywhere() async throws {
     try await withFolder { folder in
       let records = (UInt8(2)...4).map { StoredRecord(.init(table: $0, id: [$0, 7]), [$0, 8, 9]) }
@@ -109,32 +80,26 @@ struct SQLiteReplicaStoreTests {
     .enabled(if: Disk.isAvailable, "mounting needs root"))
   func fullDisk() async throws {
     try await Disk.with { disk in
-      let replica = try await Replica.open(
-        as: "alice", in: try await SQLiteReplicaStore(folder: disk.folder + "/alice"), sources: sources)
-      let text = StateValue.string(UTF8String(String(repeating: "x", count: 100_000)))
-      var stored = 0
-      var failure: ReplicaError?
-      while failure == nil, stored < 1_000 {
-        do {
-          try await replica.put(text, field: "f\(stored)", in: "m")
-          stored += 1
-        } catch let error as ReplicaError {
-          failure = error
-        }
+      let store = try await SQLiteReplicaStore(folder: disk.folder + "/alice")
+      func record(_ number: Int) -> StoredRecord {
+        StoredRecord(.init(table: 1, id: Array("\(number)".utf8)), Array(repeating: 7, count: 100_000))
       }
-      guard case .store(.full)? = failure else {
+      var stored = 0
+      var failure: JournalError?
+      while failure == nil, stored < 1_000 {
+        let next = record(stored)
+        failure = await refusal { try await store.commit([next]) }
+        if failure == nil { stored += 1 }
+      }
+      guard case .full? = failure else {
         Issue.record("\(String(describing: failure))")
         return
       }
-      func fields() async throws -> Int {
-        guard case .object(let object)? = try await replica.read("m")?.value else { return 0 }
-        return object.fields.count
-      }
-      #expect(try await fields() == stored)
+      #expect(try await store.load().count == stored)
       try FileManager.default.removeItem(atPath: disk.ballast)
-      try await replica.put("more", field: "last", in: "m")
-      #expect(try await fields() == stored + 1)
-      try await replica.close()
+      try await store.commit([record(stored)])
+      #expect(try await store.load().count == stored + 1)
+      try await store.close()
     }
   }
 }

@@ -23,10 +23,6 @@ public struct ORMap<Key: Hashable & Sendable, Field: DotStore>: CausalLattice {
   @inlinable
   public var isEmpty: Bool { state.store.isEmpty }
 
-  /// Writes under all keys that nothing has replaced; 0 for fields that do not know theirs.
-  @inlinable
-  package var writeCount: Int { state.store.knownCount }
-
   /// The keys, in no particular order. O(n).
   @inlinable
   public var keys: [Key] { state.store.keys }
@@ -34,10 +30,6 @@ public struct ORMap<Key: Hashable & Sendable, Field: DotStore>: CausalLattice {
   /// What is under `key`; nil if nothing is.
   @inlinable
   public subscript(key: Key) -> Field? { state.store[key] }
-
-  /// Calls `body` with every key and what is under it, in no particular order.
-  @inlinable
-  package func forEach(_ body: (Key, Field) -> Void) { state.store.forEach(body) }
 
   @inlinable
   public var context: CausalContext { state.context }
@@ -72,32 +64,6 @@ public struct ORMap<Key: Hashable & Sendable, Field: DotStore>: CausalLattice {
   @inlinable
   public func delta(since seen: CausalContext) -> Self {
     Self(state.delta(since: seen))
-  }
-
-  /// The same without anything about one replica: neither its writes, nor that some of them are gone. For a replica that
-  /// knows better than others what it wrote. O(n) of its writes.
-  @inlinable
-  public func ignoring(_ replica: ReplicaID) -> Self {
-    var others = self
-    others.ignore(replica)
-    return others
-  }
-
-  @inlinable
-  mutating func ignore(_ replica: ReplicaID) {
-    guard state.context.lastNumber(of: replica) > 0 else { return }
-    for dot in state.storedStore.dots(of: replica) { state.storedStore.remove(dot) }
-    state.storedContext = state.context.subtracting(CausalContext(range: DotRange(replica, 1, .max)))
-  }
-
-  /// Merges another map, and uses it up: where it is the larger one, nothing of it is copied.
-  ///
-  /// - Parameter replica: whose writes are left out, and that some of them are gone; nil: nobody's.
-  @inlinable
-  package mutating func take(_ other: inout Self, without replica: ReplicaID?) {
-    if let replica { other.ignore(replica) }
-    if other.state.store.knownCount > state.store.knownCount { swap(&self, &other) }
-    merge(other)
   }
 
   public func checkInvariants() -> [String] { state.checkInvariants() }

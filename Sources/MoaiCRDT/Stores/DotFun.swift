@@ -67,16 +67,6 @@ public struct DotFun<Value: Sendable>: Sendable {
     }
   }
 
-  /// Calls `body` with each value, in dot order, and copies none.
-  @inlinable
-  package func forEachValue(_ body: (borrowing Value) -> Void) {
-    switch storage {
-    case .none: return
-    case .one(_, let value): body(value)
-    case .many(let writes): for index in writes.indices { body(writes[index].value) }
-    }
-  }
-
   /// What `body` makes of the write, if there is exactly one.
   @inlinable
   @inline(__always)

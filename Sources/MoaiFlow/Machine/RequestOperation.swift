@@ -211,11 +211,7 @@ extension SwarmMachine {
       }
       return .settings(.replace(settings))
     case .replica(let command):
-      switch command {
-      case .delta(let delta): try check(delta)
-      case .announce(_, let last): try check(announced: last)
-      case .reserve, .close, .resolve: break
-      }
+      if case .delta(let delta) = command { try check(delta) }
       return .replica(command)
     case .agent(let command):
       switch command {

@@ -94,7 +94,7 @@ public struct ChangesPage: Sendable, Hashable {
   public let isFirst: Bool
   /// The replicas whose writes the journal has further than at the beginning of the pass; only on a last page, and only
   /// if origins were asked for.
-  public internal(set) var replicas: [ReplicaProgress] = []
+  package internal(set) var replicas: [ReplicaProgress] = []
 
   public var hasMore: Bool { next != nil }
 }

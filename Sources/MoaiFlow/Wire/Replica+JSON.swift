@@ -61,7 +61,7 @@ extension ReplicaDelta {
   }
 
   /// `{replica, n, last, base?, seen?, previous_hash, hash, timestamp, logical?, ops: [{state_key, ops or delete, …}]}`.
-  public var json: StateValue {
+  package var json: StateValue {
     var fields = WireFields()
     fields.add("replica", text: replica.description)
     fields.add("n", integer: first)
@@ -130,7 +130,7 @@ extension ReplicaStatus {
       moreKept: moreKept, rights: rights)
   }
 
-  public var json: StateValue { ReplicaStatus.form.json(of: self) }
+  package var json: StateValue { ReplicaStatus.form.json(of: self) }
 
   package init(answer fields: WireObject) throws(WireError) { self = try ReplicaStatus.form.read(fields) }
 }
@@ -177,7 +177,7 @@ extension KeptDelta {
     answered: DeltaRefusal.answered.filter { $0.name != "revision" }, asked: [],
     write: { $1.add($0.refusal.fields) }, read: DeltaRefusal.init(answer:))
 
-  public var json: StateValue { KeptDelta.form.json(of: self) }
+  package var json: StateValue { KeptDelta.form.json(of: self) }
 }
 
 extension DeltaRefusal {
@@ -209,5 +209,5 @@ extension CounterRight {
   package static let answered: [JSONSchema.Field] = [.number("down").required, .number("up").required]
 
   /// `{down, up}`.
-  var json: StateValue { ["down": .int(down), "up": .int(up)] }
+  package var json: StateValue { ["down": .int(down), "up": .int(up)] }
 }

@@ -81,7 +81,7 @@ extension ChangesPage {
   /// of a snapshot)}`.
   public func json(as form: ChangeForm) -> StateValue { fields(as: form).json }
 
-  /// The same with what an offline replica needs: `began`, `continued: true` of a page that goes on with a pass, and
+  /// The same for a query with origins. It adds `began`, `continued: true` of a page that goes on with a pass, and
   /// `replicas`.
   package func json(withOriginsAs form: ChangeForm) -> StateValue {
     var fields = fields(as: form)

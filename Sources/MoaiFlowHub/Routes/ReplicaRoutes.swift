@@ -53,7 +53,7 @@ extension Route {
       let replica = try request.replica()
       let author = try request.authorOrOperator()
       let swarm = try await hub.swarm(of: request)
-      // An id may be given up before the journal has heard of it: others may have met its writes.
+      // An upload closes an id before it gives it up, so that no copy of the folder can still use it.
       if try request.query.flag("even_if_unknown") != true {
         guard case .replica(_?) = try await swarm.answer(.replica(replica)) else {
           throw Problem.unknownReplica(replica)
@@ -73,15 +73,6 @@ extension Route {
       try await ReplicaRequest(request, hub).deltas()
     },
     Route(
-      .post, "\(replica)/announce", "Report having seen a replica's writes up to a given number", needs: .write,
-      takes: [.number("n").required, .author], answers: [.flag("announced").required]
-    ) {
-      request, hub in
-      let body = try request.object()
-      let command = ReplicaCommand.announce(try request.replica(), upTo: try body.number("n"))
-      return .json(try await ReplicaRequest(request, hub).perform(command, as: try request.author(in: body)).json)
-    },
-    Route(
       .post, "\(replica)/resolve", "Mark a refused delta as resolved", needs: .write,
       takes: [.number("n").required, .author], answers: [.flag("resolved").required]
     ) { request, hub in
@@ -89,21 +80,6 @@ extension Route {
       let author = try request.caller.author(
         orOperator: try body.name("agent_id") { text throws(NameError) in try AgentID(text) })
       let command = ReplicaCommand.resolve(try request.replica(), first: try body.number("n"))
-      return .json(try await ReplicaRequest(request, hub).perform(command, as: author).json)
-    },
-    Route(
-      .post, "\(swarm)/state/{state_key}/rights", "Reserve a counter's rights for offline spending", needs: .write,
-      takes: [.text("replica").required, .number("amount"), .number("up"), .author],
-      answers: [.record("reserved", CounterRight.answered).required]
-    ) {
-      request, hub in
-      let body = try request.object()
-      let author = try request.author(in: body)
-      let right = CounterRight(
-        down: try body.integer("amount", in: 0...Int64.max, default: 0),
-        up: try body.integer("up", in: 0...Int64.max, default: 0))
-      guard !right.isEmpty else { throw Problem.invalid("/amount", "must be greater than 0") }
-      let command = ReplicaCommand.reserve(try body.replica(), try request.stateKey(), right)
       return .json(try await ReplicaRequest(request, hub).perform(command, as: author).json)
     },
   ]

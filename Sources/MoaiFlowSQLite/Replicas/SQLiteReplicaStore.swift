@@ -2,11 +2,10 @@ import Foundation
 package import GRDB
 public import MoaiFlow
 
-/// An offline replica or a stored copy in a folder of its own: one SQLite file, `replica.sqlite`.
+/// A stored copy or collection in a folder of its own: one SQLite file, `replica.sqlite`.
 ///
 /// What a commit returned is on the disk (`synchronous = FULL`), and every record carries a checksum that reading checks.
-/// One store at a time holds the folder. A copy of the folder is another replica that says it is this one; the journal
-/// notices when both write (rule §5.6).
+/// One store at a time holds the folder.
 public final class SQLiteReplicaStore: ReplicaStore {
   static let fileName = "replica.sqlite"
   /// "MoaR" in ASCII.
@@ -37,7 +36,7 @@ public final class SQLiteReplicaStore: ReplicaStore {
       let file = try DatabaseFile(path: PathName.of(SQLiteReplicaStore.fileName, in: folder))
       let lock = try FolderLock(folder: file.folder, now: sources.now())
       if !FileState(path: file.path).exists { try file.requireNoRemains() }
-      return Opened(path: file.path, queue: try SQLiteReplicaStore.open(file.path), lock: lock)
+      return Opened(path: file.path, queue: try SQLiteReplicaStore.open(file.path, named: file.path), lock: lock)
     }
     path = opened.path
     commits = DurableCommits(path: opened.path, version: SQLiteReplicaStore.version)
@@ -61,6 +60,46 @@ public final class SQLiteReplicaStore: ReplicaStore {
       try commits.settle(db)
       var records: [StoredRecord] = []
       try SQLiteReplicaStore.read(db, at: path, into: &records)
+      return records
+    }
+  }
+
+  /// Reads a store without changing or creating anything in its folder. A folder without a store has no records.
+  ///
+  /// - Throws: `.locked` if the store is open, `.notOurs` or `.damaged`.
+  package static func records(in folder: String) async throws(JournalError) -> [StoredRecord] {
+    if let problem = PathName.problem(with: folder) { throw .invalid(problem) }
+    return try await onThread { () throws(JournalError) in
+      let file = try DatabaseFile(path: PathName.of(fileName, in: folder))
+      guard FileState(path: file.path).exists else {
+        try file.requireNoRemains()
+        return []
+      }
+      // Even a reader makes SQLite create files beside the database, so it reads a private copy.
+      var template = Array(PathName.of("moai-flow-XXXXXX", in: NSTemporaryDirectory()).utf8CString)
+      let made = template.withUnsafeMutableBufferPointer { buffer in
+        buffer.baseAddress.flatMap { mkdtemp($0) }.map { String(cString: $0) }
+      }
+      guard let scratch = made else { throw JournalError(errno: errno, path: NSTemporaryDirectory()) }
+      defer { try? FileManager.default.removeItem(atPath: scratch) }
+      let copy = PathName.of(fileName, in: scratch)
+      try FolderLock.whileUnheld(file.folder) { () throws(JournalError) in
+        for suffix in ["", "-wal"] where FileState(path: file.path + suffix).exists {
+          do {
+            try Data(contentsOf: URL(filePath: file.path + suffix)).write(to: URL(filePath: copy + suffix))
+          } catch {
+            throw .failed("cannot read \(file.path + suffix): \(error.localizedDescription)")
+          }
+        }
+      }
+      let queue = try open(copy, named: file.path)
+      defer { try? queue.close() }
+      var records: [StoredRecord] = []
+      do {
+        try queue.writeWithoutTransaction { try read($0, at: file.path, into: &records) }
+      } catch {
+        throw JournalError(error, path: file.path)
+      }
       return records
     }
   }
@@ -146,7 +185,8 @@ public final class SQLiteReplicaStore: ReplicaStore {
     }
   }
 
-  private static func open(_ path: String) throws(JournalError) -> DatabaseQueue {
+  /// - Parameter name: the path that errors show.
+  private static func open(_ path: String, named name: String) throws(JournalError) -> DatabaseQueue {
     var configuration = Configuration()
     configuration.busyMode = .timeout(5)
     configuration.allowsUnsafeTransactions = true
@@ -157,11 +197,11 @@ public final class SQLiteReplicaStore: ReplicaStore {
       guard !FileState(path: path).exists || access(path, W_OK) == 0 else { throw JournalError.readOnly(path) }
       let queue = try DatabaseQueue(path: DatabaseFile.literalName(path), configuration: configuration)
       try queue.writeWithoutTransaction { db in
-        try prepare(db, path: path)
+        try prepare(db, path: name)
       }
       return queue
     } catch {
-      throw JournalError(error, path: path)
+      throw JournalError(error, path: name)
     }
   }
 

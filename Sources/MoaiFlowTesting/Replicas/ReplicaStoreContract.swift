@@ -1,6 +1,6 @@
 public import MoaiFlow
 
-/// What every store of an offline replica promises, as checks against fresh stores.
+/// What every store of a copy promises, as checks against fresh stores.
 ///
 ///     let contract = ReplicaStoreContract(makeStore: { … }, reopen: { store in … })
 ///     for violation in await contract.violations() { Issue.record("\(violation)") }

@@ -9,7 +9,7 @@ package struct RunStatistics: Sendable, CustomStringConvertible {
   package var copies = 0
   package var readings = 0
   package var syncs = 0
-  package var exchanges = 0
+  package var uploads = 0
   package var tasks = 0
   package var messages = 0
   package var proposals = 0
@@ -20,7 +20,7 @@ package struct RunStatistics: Sendable, CustomStringConvertible {
     [
       ("entries", \.entries), ("refused", \.refused), ("repeats", \.repeats), ("checkpoints", \.checkpoints),
       ("trims", \.trims), ("epochs", \.eras), ("copies compared", \.copies), ("readings compared", \.readings),
-      ("full syncs", \.syncs), ("offline exchanges", \.exchanges), ("tasks", \.tasks),
+      ("full syncs", \.syncs), ("replica uploads", \.uploads), ("tasks", \.tasks),
       ("messages", \.messages), ("proposals", \.proposals),
     ]
   }

@@ -13,7 +13,7 @@ struct DemoAgent: AsyncParsableCommand {
   enum Part: String, ExpressibleByArgument {
     /// Writes a counter, a set, a map and registers until the time is over.
     case write
-    /// Is cut off: writes on into a replica of its own, and comes back.
+    /// Is cut off: edits copies with a store, and comes back.
     case away
     /// Answers a full sync with what `--answer` says; without it, never.
     case session
@@ -81,30 +81,47 @@ struct DemoAgent: AsyncParsableCommand {
     ]
   }
 
-  /// Takes a copy, writes without a network for a while, then exchanges what either side lacks.
+  /// Edits two copies with stores without a hub for a while, and then reconnects.
   private func beAway(_ client: HubClient) async throws -> StateValue {
     guard let folder else { throw Failure(.usage, "--folder is missing") }
-    let store = try await SQLiteReplicaStore(folder: folder)
-    let replica = try await Replica.open(as: name, in: store, sources: .system)
-    try await replica.exchange(with: try client.swarm())
+    func open(through client: HubClient) async throws -> (SynchronizedCopy<Int>, SynchronizedCopy<Set<StateValue>>) {
+      let state = try client.swarm().join(as: name).state
+      return (
+        try await state.copy(
+          of: "demo/requests", as: Int.self, store: SQLiteReplicaStore(folder: folder + "/requests")),
+        try await state.copy(
+          of: "demo/offline", as: Set<StateValue>.self, store: SQLiteReplicaStore(folder: folder + "/offline"))
+      )
+    }
+    // A client whose token function fails sends nothing, as if the network were down.
+    let offline = try HubClient(hub, token: { throw SwarmError.unreachable("the agent is offline") })
+    var (requests, elements) = try await open(through: offline)
     let end = ContinuousClock.now + .seconds(seconds)
-    var written: Int64 = 0
-    while ContinuousClock.now < end {
-      try await replica.increment("demo/requests")
-      try await replica.add(StateValue("\(name)-offline-\(written)"), to: "demo/offline")
+    var written = 0
+    // A copy holds at most 10,000 unsent edits.
+    while ContinuousClock.now < end, written < 5_000 {
+      let element = StateValue("\(name)-offline-\(written)")
+      try await requests.edit { $0 += 1 }
+      try await elements.edit { $0.insert(element) }
       written += 1
       try await Task.sleep(for: .milliseconds(5))
     }
-    let back = try HubClient(hub)
-    let report = try await replica.exchange(with: try back.swarm())
-    // What it shows is what the hub shows: nobody else writes this key.
-    let (own, there) = (try await replica.read("demo/offline"), try await back.swarm().state.read("demo/offline"))
-    try await store.close()
+    try await requests.close()
+    try await elements.close()
+
+    (requests, elements) = try await open(through: client)
+    try await requests.flush()
+    try await elements.flush()
+    // Nobody else writes this key.
+    let (own, there) = (try await elements.value, try await client.swarm().state.read("demo/offline")?.value)
+    let refused = await requests.refusedEdits.count + elements.refusedEdits.count
+    let waiting = requests.status.pendingEdits + elements.status.pendingEdits
+    try await requests.close()
+    try await elements.close()
     return [
-      "agent": StateValue(name), "increments": .int(written), "sent": .int(Int64(report.sent)),
-      "received": .int(Int64(report.received)), "refused": .int(Int64(report.refused.count)),
-      "bytes_sent": .int(Int64(back.traffic.sent)), "bytes_received": .int(Int64(back.traffic.received)),
-      "equal": .bool(own?.value == there?.value),
+      "agent": StateValue(name), "increments": .int(Int64(written)), "waiting": .int(Int64(waiting)),
+      "refused": .int(Int64(refused)), "bytes_sent": .int(Int64(client.traffic.sent)),
+      "bytes_received": .int(Int64(client.traffic.received)), "equal": .bool(own == Set(there?.arrayValue ?? [])),
     ]
   }
 

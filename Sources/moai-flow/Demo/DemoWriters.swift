@@ -50,12 +50,11 @@ struct DemoWriters {
     stage.scene("One agent went offline, kept writing, and reconnected")
     func number(_ name: String) -> Int { traveller[name]?.number ?? 0 }
     stage.line("written offline", "\((number("increments") * 2).grouped) writes")
-    stage.line("sent after reconnecting", "\(number("sent").grouped) deltas, \(number("bytes_sent").grouped) bytes")
-    stage.line(
-      "received", "\(number("received").grouped) keys and responses, \(number("bytes_received").grouped) bytes")
-    ledger.check("offline: replica matches the hub", isTrue: traveller["equal"] == true, "equal")
-    ledger.check("offline: deltas rejected", number("refused"), equals: 0)
-    ledger.check("offline: each write applied once", number("sent"), equals: number("increments") * 2)
+    stage.line("sent after reconnecting", "\(number("bytes_sent").grouped) bytes")
+    stage.line("received", "\(number("bytes_received").grouped) bytes")
+    ledger.check("offline: copy matches the hub", isTrue: traveller["equal"] == true, "equal")
+    ledger.check("offline: edits rejected", number("refused"), equals: 0)
+    ledger.check("offline: edits still unsent", number("waiting"), equals: 0)
   }
 }
 

@@ -7,15 +7,16 @@ struct Replicas: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "replicas", abstract: "Manage offline replicas and their refused writes.",
     discussion: """
-      An offline replica is an agent's local copy of a swarm. You create and sync replicas with the library. Offline \
-      writes that a rule rejects are kept until an agent or the operator resolves them.
+      An offline replica is a folder in which MoaiFlow 0.8.0 or earlier stored an agent's offline writes. Upload them \
+      with 'send'. Writes that a rule rejects are kept until an agent or the operator resolves them.
 
       Example:
+        moai-flow replicas send alice-replica
         moai-flow replicas list
         moai-flow replicas refused
         moai-flow replicas resolve 5f1c9a0042d7be11 7
       """,
-    subcommands: [ReplicasList.self, ReplicasRefused.self, ReplicasResolve.self, ReplicasClose.self])
+    subcommands: [ReplicasSend.self, ReplicasList.self, ReplicasRefused.self, ReplicasResolve.self, ReplicasClose.self])
 }
 
 /// A replica as it is named on the command line.

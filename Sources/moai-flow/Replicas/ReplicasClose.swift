@@ -5,10 +5,10 @@ import MoaiFlow
 struct ReplicasClose: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "close",
-    abstract: "Close an offline replica that will not reconnect.",
+    abstract: "Close an offline replica, and release what it reserved.",
     discussion: """
       Use this when a device is lost or no longer used. Closing a replica releases its reservations on bounded \
-      counters. If it reconnects later, it continues under a new id and keeps its unsent writes. Without --agent, the \
+      counters. You can still upload its writes with 'moai-flow replicas send'. Without --agent, the \
       command runs as the operator.
 
       Example:

@@ -74,11 +74,11 @@ import Testing
       let lab = try SwarmName("lab")
       let swarm = try await Swarm.open(lab, in: store)
       for element in ["x", "y"] { try await swarm.join(as: "ann").state.add(StateValue(element), to: "s") }
-      let replicas = try await SQLiteReplicaStore(folder: folder + "/replica")
-      let erin = try await Replica.open(as: "erin", in: replicas, sources: .system)
-      try await erin.exchange(with: swarm)
-      try await erin.remove("x", from: "s")
-      try await erin.exchange(with: swarm)
+      var erin = ScriptedReplica(try AgentID("erin"), id: ReplicaID(0xE))
+      erin.cursor = try await swarm.status().cursor
+      erin.write(
+        [KeyWrite(key: try StateKey("s"), content: .operations([.remove("x")]))], at: Timestamp(milliseconds: 1))
+      _ = try await swarm.send(erin.deltas, as: erin.agent)
       #expect(try await swarm.state.read("s")?.value == ["y"])
       try await swarm.close()
       let backup = try await store.backup(to: folder + "/copy.sqlite")
@@ -93,7 +93,6 @@ import Testing
       _ = try await memory.copy(lab, from: restored)
       #expect(try await Swarm.open(lab, in: memory).state.read("s")?.value == ["y", "z"])
       for store in [store, restored] { try await store.close() }
-      try await replicas.close()
     }
   }
 

@@ -24,11 +24,11 @@ import Testing
 
   @Test("§4.3 §6.2 what a replica removed before a restore stays removed in a rewind after it")
   func removalsBeforeARestore() async throws {
-    let replica = try await ReplicaBench().replica("dave")
+    var replica = try ScriptedReplica("dave")
     try await bob.state.add("x", to: "s")
-    try await replica.exchange(with: swarm)
-    try await replica.remove("x", from: "s")
-    try await replica.exchange(with: swarm)
+    replica.cursor = try await swarm.status().cursor
+    try replica.write("s", .remove("x"))
+    try await replica.upload(to: swarm)
     try await alice.state.add("bad", to: "s")
     let time = bench.time
     let copy = InMemoryStore(now: { time.now }, newEpoch: { Epoch(0xF) })

@@ -36,11 +36,10 @@ import Testing
     let started = try await ahead.state.changes(ChangesQuery(since: .beginning, limit: 1))
     #expect(try await behind.state.changes(ChangesQuery(since: .page(try #require(started.next)))).changes.count == 1)
 
-    let replica = try await ReplicaBench().replica("dave")
-    _ = try await write()
-    try await replica.exchange(with: ahead)
-    try await replica.increment("n", by: 10)
-    try await replica.exchange(with: behind)
+    var replica = try ScriptedReplica("dave")
+    replica.cursor = try await write()
+    try replica.write("n", .increment(10))
+    try await replica.upload(to: behind)
     #expect(try await behind.value("n") == 14)
 
     try await ahead.join(as: "bob").presence.register()

@@ -51,8 +51,7 @@ import Testing
     "§5.3 §5.6 §6.1 whatever a client may ask, with every kind of value, author and time",
     arguments: sample(UInt64(1)...12))
   func answers(seed: UInt64) async throws {
-    let bench = try await ReplicaBench()
-    let swarm = try await bench.swarmBench.open()
+    let swarm = try await SwarmBench().open()
     let connection = JSONConnection(swarm: swarm)
     try await write(swarm, through: connection, seed: seed)
     let reader = StateReader(connection: connection, coordinator: swarm.coordinator)
@@ -79,58 +78,31 @@ import Testing
       .changes(ChangesQuery(since: .after(.cursor(Cursor(epoch: Epoch(7), revision: 9))))))
   }
 
-  @Test(
-    "§5.6 offline replicas exchange through JSON as they do without it, and end equal", arguments: sample(UInt64(1)...6)
-  )
-  func replicas(seed: UInt64) async throws {
-    let bench = try await ReplicaBench()
-    let swarm = try await bench.swarmBench.open()
+  @Test("§5.6 a replica's deltas, refusals and rights survive JSON")
+  func replicas() async throws {
+    let swarm = try await SwarmBench().open()
     let connection = JSONConnection(swarm: swarm)
-    var open = Self.bounded
-    open.policies.removeAll { $0.pattern == GlobPattern("locked") }
-    try await swarm.replaceSettings(open)
-    let online = try await swarm.join(as: "root-1")
-    try await online.state.increment("budget", by: 50)
-    var random = SplitMix64(seed: seed)
-    let replicas = [try await bench.replica("alice"), try await bench.replica("bob")]
-    for replica in replicas {
-      try await replica.exchange(with: connection)
-      try await replica.reserve(CounterRight(down: 10, up: 2), of: "budget", from: connection)
-    }
-    for round in 0..<12 {
-      bench.time.now += 1_000
-      if round == 5 { try await swarm.replaceSettings(Self.bounded) }
-      for (number, replica) in replicas.enumerated() {
-        for _ in 0..<random.below(4) {
-          let value = Int64(random.below(9))
-          switch random.below(6) {
-          case 0: try await replica.add(.int(value), to: "s")
-          case 1: try? await replica.remove(.int(value), from: "s")
-          case 2: try await replica.put([.int(value), 0.1], field: "f\(value % 3)", in: "m")
-          case 3: try await replica.set("v/r", to: ["n": .int(value)])
-          case 4: try? await replica.increment("budget", by: -1)
-          // The policy refuses it; it is kept, and listed.
-          default: try? await replica.set("locked", to: .int(value))
-          }
-        }
-        if random.below(2) == 0 { try await replica.exchange(with: connection) }
-        if round == 6, number == 0 {
-          try await online.state.set("v/r", to: "online", base: Cursor(epoch: swarm.epoch, revision: 0))
-        }
-      }
-    }
-    for _ in 0..<2 {
-      for replica in replicas { try await replica.exchange(with: connection) }
-    }
-    let values = try await swarm.values()
-    for replica in replicas { #expect(await replica.values == values) }
-    _ = try await connection.answer(.replicas)
-    let kept = try await swarm.replicas().flatMap(\.kept)
-    if seed == 1 { #expect(!kept.isEmpty) }
-    for kept in kept.prefix(2) {
-      try await replicas[kept.delta.replica == replicas[0].state.id ? 0 : 1].resolve(kept, with: connection)
-    }
-    _ = try await connection.answer(.replicas)
+    try await swarm.replaceSettings(Self.bounded)
+    try await swarm.join(as: "root-1").state.increment("budget", by: 50)
+    var (alice, bob) = (try ScriptedReplica("alice"), try ScriptedReplica("bob", id: 0xB))
+    let reserve = ReplicaCommand.reserve(alice.id, try StateKey("budget"), CounterRight(down: 10, up: 2))
+    _ = try await connection.perform(Request(author: alice.agent, body: .replica(reserve)))
+    try bob.write("s", .add(1))
+    alice.meet(bob)
+    alice.cursor = try await swarm.status().cursor
+    try alice.write("s", .add(2), .remove(1))
+    try alice.write("m", .put(field: "f", [1, 0.1]), .removeField("g"))
+    try alice.write("v/r", .assign(["n": 1]))
+    try alice.write("budget", .increment(-1))
+    try alice.delete("m")
+    try alice.write("locked", .assign(1))
+    try alice.write("late", .assign(1), at: ScriptedReplica.start + 3_600_000)
+    let report = try await alice.upload(to: connection)
+    #expect(report.sent == 5 && report.refused.map(\.refusal.code) == ["not_allowed", "clock_ahead"])
+    #expect(report.rights.values.map(\.down) == [9])
+    _ = try await connection.answer(.changes(ChangesQuery(since: .beginning, withOrigins: true)))
+    for kept in report.refused { try await connection.resolveDelta(kept.delta.first, of: alice.id) }
+    #expect(try await connection.replicas().flatMap(\.kept).isEmpty)
   }
 
   @Test("a refusal that no version knows is refused")

@@ -4,7 +4,7 @@ public import MoaiCRDT
 public enum ReplicaCommand: Sendable, Hashable {
   /// The next delta of a replica. Author: the replica's agent.
   case delta(ReplicaDelta)
-  /// Reserves a part of the way to a counter's bound, to be spent while the replica is away.
+  /// Reserves a part of the way to a counter's bound for the replica's deltas. Only stored journals have it.
   case reserve(ReplicaID, StateKey, CounterRight)
   /// Ends a replica: it may send nothing more under this id, and what it reserved is free again.
   case close(ReplicaID)
@@ -12,6 +12,7 @@ public enum ReplicaCommand: Sendable, Hashable {
   case resolve(ReplicaID, first: UInt64)
   /// Says that the author has met writes of a replica, up to this number, that the journal does not have. So the replica is
   /// listed, ends as every other when it stays away for too long, and notices if it never made them: a copy of it did.
+  /// Only stored journals have it.
   case announce(ReplicaID, upTo: UInt64)
 }
 

@@ -1,4 +1,4 @@
-public import MoaiCRDT
+package import MoaiCRDT
 
 /// What an offline replica wrote in one step, in the form in which it enters the journal (rule §5.6).
 ///
@@ -6,31 +6,24 @@ public import MoaiCRDT
 /// the numbers `first` to `last`: each key takes one for its creation and one for each operation, whether or not they
 /// are used, so that a number never depends on what the journal knows.
 public struct ReplicaDelta: Sendable, Hashable {
-  public let replica: ReplicaID
+  package let replica: ReplicaID
   /// The number of its first write.
-  public let first: UInt64
+  package let first: UInt64
   /// What the replica had of the swarm when it wrote; nil: nothing yet.
-  public let base: Cursor?
+  package let base: Cursor?
   /// The writes of other replicas that it had met, and that the journal did not have at `base` and may still get.
-  public let seen: VectorClock<ReplicaID>
+  package let seen: VectorClock<ReplicaID>
   /// The hash of the delta before; 0: this is the first. A copied replica that writes on breaks the chain.
-  public let previousHash: UInt64
+  package let previousHash: UInt64
   /// The replica's clock.
-  public let timestamp: Timestamp
+  package let timestamp: Timestamp
   /// Neither bases nor conditions: `base` and `seen` are those of all of them.
-  public let writes: [KeyWrite]
+  package let writes: [KeyWrite]
 
   /// Operations in one delta at most, each key counted as one more.
-  public static let numberLimit = StatePlanner.operationLimit
+  package static let numberLimit = StatePlanner.operationLimit
 
-  /// Bytes of JSON that its writes take at most, about: a hub takes requests of 4 MiB unless it is told otherwise, and a delta is sent
-  /// whole. Raising it above that makes replicas that cannot send what they have written.
-  static let byteLimit = 3 << 20
-
-  /// JSON values that its writes hold at most. A request may have few more, and the delta's own fields are values, too.
-  static let valueLimit = JSONLimits.default.elements / 10 * 9
-
-  public init(
+  package init(
     replica: ReplicaID, first: UInt64, base: Cursor?, seen: VectorClock<ReplicaID>, previousHash: UInt64,
     timestamp: Timestamp, writes: [KeyWrite]
   ) {
@@ -45,7 +38,7 @@ public struct ReplicaDelta: Sendable, Hashable {
 
   /// How many numbers it takes; at least 1.
   var numbers: UInt64 { writes.reduce(0) { $0 + $1.numbers } }
-  public var last: UInt64 { first + numbers - 1 }
+  package var last: UInt64 { first + numbers - 1 }
 
   /// The revision that its writes have as base in a journal: what was written against another epoch proves to have seen
   /// nothing of this one.
@@ -54,7 +47,7 @@ public struct ReplicaDelta: Sendable, Hashable {
   }
 
   /// Identifies the delta and all before it.
-  public var hash: UInt64 { encoded().stableHash }
+  package var hash: UInt64 { encoded().stableHash }
 }
 
 extension ReplicaDelta {

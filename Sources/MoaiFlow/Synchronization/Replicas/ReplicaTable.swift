@@ -63,16 +63,16 @@ struct ReplicaRecord: Sendable {
 
 /// A delta that the journal has, by its last number and its hash.
 public struct AcceptedDelta: Sendable, Hashable {
-  public let last: UInt64
-  public let hash: UInt64
+  package let last: UInt64
+  package let hash: UInt64
 }
 
 /// A delta whose writes a rule refused.
 public struct KeptDelta: Sendable, Hashable {
-  public let delta: ReplicaDelta
+  package let delta: ReplicaDelta
   /// The entry that it came in.
-  public let revision: Revision
-  public let refusal: DeltaRefusal
+  package let revision: Revision
+  package let refusal: DeltaRefusal
 
   fileprivate var approximateSize: Int { delta.writes.reduce(0) { $0 + $1.approximateSize } }
 }

@@ -27,13 +27,6 @@ extension SwarmMachine {
     }
     if let refusal = core.replicas.fullness(for: delta) { throw .refused(.replica(refusal)) }
   }
-
-  /// Refuses the number of a write that no replica of ours would make.
-  func check(announced last: UInt64) throws(SwarmError) {
-    guard 1...ReplicaDelta.greatestNumber ~= last else {
-      throw .invalid(field: "/n", "must be the number of a write, not \(last)")
-    }
-  }
 }
 
 extension SwarmState {

@@ -28,7 +28,8 @@ struct RunJudge {
     let served: [StateKey: StateReading]
     let copies: [(name: String, mirror: StateMirror)]
     let followers: [(name: String, mirror: StateMirror)]
-    let devices: [Device]
+    /// The deltas in the replica folders.
+    let deltas: [ReplicaDelta]
     /// The last checkpoint after closing, and what a swarm opened from it shows.
     let reopened: [StateKey: StateReading]
     let replicas: [ReplicaStatus]
@@ -39,35 +40,11 @@ struct RunJudge {
     let tasks: [TaskStatus]
     let mail: [AgentID: Set<MessageID>]
     let proposals: [ProposalStatus]
-
-    struct Device {
-      let name: String
-      let id: ReplicaID?
-      /// Ids under which it no longer writes.
-      let formerIDs: Set<ReplicaID>
-      let rights: [StateKey: CounterRight]
-      let refused: [KeptDelta]
-      let values: [StateKey: StateValue]
-      let cursor: Cursor?
-      let entered: [StateValue]
-      let mayBeLost: [StateValue]
-      let doubtful: [ReplicaDelta]
-    }
   }
 
   init(_ world: SimulatedWorld) async throws {
     seen = world.log.all
     let served = await world.readAll()
-    var devices: [FinalState.Device] = []
-    let ids = await world.replicaIDs()
-    for device in world.devices {
-      devices.append(
-        .init(
-          name: device.name, id: await device.replica?.id, formerIDs: device.ids.subtracting(ids),
-          rights: await device.replica?.rights ?? [:], refused: await device.replica?.refused ?? [],
-          values: await device.replica?.shownValues ?? [:], cursor: await device.replica?.cursor,
-          entered: device.entered, mayBeLost: device.mayBeLost, doubtful: await device.replica?.doubtful ?? []))
-    }
     let replicas = try await world.hosts[0].running?.swarm.replicas() ?? []
     let status = seen.statuses.last
     let head = Revision(world.disk.history.last?.entries.count ?? 0)
@@ -86,12 +63,13 @@ struct RunJudge {
     final = FinalState(
       epoch: eras[eras.count - 1].epoch, head: head, status: status, served: served,
       copies: world.pollers.map { ($0.name, $0.mirror) }, followers: world.followers.map { ($0.name, $0.mirror) },
-      devices: devices, reopened: reopened, replicas: replicas, reopenedReplicas: reopenedReplicas,
+      deltas: world.folders.flatMap(\.replica.deltas), reopened: reopened, replicas: replicas,
+      reopenedReplicas: reopenedReplicas,
       rehearsals: rehearsals, tasks: tasks, mail: mail, proposals: proposals)
     statistics.copies = seen.copies.count
     statistics.readings = seen.readings.count
     statistics.syncs = seen.syncs.count
-    statistics.exchanges = seen.exchanges
+    statistics.uploads = seen.uploads
     statistics.eras = eras.count
   }
 
@@ -130,12 +108,6 @@ struct Chronicle {
   /// The model when all was quiet, before the swarm was closed: closing may add an entry that moves the horizon, and lets
   /// go what nobody had changed.
   var quiet: PlainModel
-  /// The revision since which a policy has bounded the budget without a break.
-  var boundedSince: Revision?
-  /// How far each replica's writes were in, from which revision on.
-  var accepted: [ReplicaID: [(revision: Revision, number: UInt64)]] = [:]
-  /// The entries with which replicas were closed.
-  var closed: [ReplicaID: Revision] = [:]
   /// Keys that an entry changed without naming them, by revision: nobody had changed them, or a proposal was decided.
   var unnamed: [Revision: Set<StateKey>] = [:]
   /// The last entry that had to do with a key.
@@ -144,10 +116,6 @@ struct Chronicle {
   var naive = NaiveRewind()
   var ledger: WorkLedger
   var documents = DocumentLedger()
-
-  func accepted(_ replica: ReplicaID, at revision: Revision) -> UInt64 {
-    accepted[replica]?.last { $0.revision <= revision }?.number ?? 0
-  }
 
   init(era: SimulatedDisk.Era, isLast: Bool, limits: TableLimits) {
     self.era = era
@@ -256,26 +224,14 @@ extension RunJudge {
     chronicle.unnamed[revision] = Set(model.unnamed)
     for key in entry.keys + model.unnamed { chronicle.named[key] = revision }
     chronicle.moments.append((model.time, model.settings.retention, model.horizon))
-    let isBounded = model.policy(of: StateKey(simulated: Workload.budget))?.bounds.minimum != nil
-    chronicle.boundedSince = isBounded ? chronicle.boundedSince ?? revision : nil
     judgeTrim(of: entry, at: revision, chronicle)
-    if case .replica(.delta(let delta)) = entry.command, case .merged = verdict {
-      judgeMeetings(of: delta, at: revision, chronicle)
-      judgeForecasts(of: delta, at: revision, chronicle)
-    }
-    if case .replica(let command) = entry.command, let replica = model.replicas[command.replica] {
-      chronicle.accepted[command.replica, default: []].append((revision, replica.accepted))
-    }
-    for (id, replica) in model.replicas where replica.isClosed && chronicle.closed[id] == nil {
-      chronicle.closed[id] = revision
-    }
     if !verdict.agrees(with: applied.outcome) {
       violation("model", "entry \(revision): the swarm says \(applied.outcome.result), the model \(verdict)")
     }
     if case .refused = verdict { statistics.refused += 1 }
     if case .repeated = verdict { statistics.repeats += 1 }
     judgeTables(at: revision, chronicle)
-    judgeSpending(of: entry, at: revision, before, chronicle)
+    judgeRights(at: revision, chronicle)
     judgeLedger(chronicle.model, at: revision)
     judgeVotes(of: entry, applied.outcome, at: revision, &chronicle)
     if verdict.isEffective { judgeFailure(of: entry, at: revision, chronicle.era, before) }

@@ -89,19 +89,20 @@ package enum StepKind: Sendable, Hashable, CaseIterable {
   case clockJump
   case backUp
   case restoreBackup
-  /// A device writes while it is away, or spends what it had reserved.
+  /// A replica folder gains a write, or rights and a write that spends them.
   case writeOffline
   case spendOffline
-  /// A device and the swarm, or two devices, exchange what each lacks.
-  case exchange
+  /// One folder is uploaded, all are at once, or one is by two processes at once.
+  case upload
+  case uploadAll
+  case uploadTwice
+  /// A replica's next writes have seen those of another.
   case meet
-  case crashDevice
-  case deviceFault
   case closeReplica
-  /// Short stories about devices, of what rarely comes together by itself.
-  case newcomer
+  /// A folder is replaced by its backup, by an empty one, or by a copy of another.
+  case restoreFolder
+  case newFolder
   case twins
-  case busyDevice
   /// Agents register, fall silent and are watched; work is added, claimed, and done or not; mail is sent and read.
   case register
   case silence
@@ -151,12 +152,12 @@ struct RunCharacter {
       (.restart, maybe(2)), (.appendFault, maybe(8)), (.saveFault, maybe(3)), (.readFault, maybe(2)),
       (.clockJump, maybe(2)), (.backUp, maybe(4)), (.restoreBackup, maybe(3)),
     ]
-    // Two runs of three have devices in them.
+    // Two runs of three have replica folders in them.
     if random.below(3) > 0 {
       weights += [
-        (.writeOffline, 14), (.exchange, 8), (.spendOffline, maybe(20)), (.meet, maybe(10)), (.crashDevice, maybe(4)),
-        (.deviceFault, maybe(5)), (.closeReplica, maybe(2)), (.newcomer, maybe(3)), (.twins, maybe(3)),
-        (.busyDevice, maybe(5)),
+        (.writeOffline, 14), (.upload, 8), (.spendOffline, maybe(20)), (.meet, maybe(10)), (.restoreFolder, maybe(4)),
+        (.uploadAll, maybe(5)), (.closeReplica, maybe(2)), (.newFolder, maybe(3)), (.twins, maybe(3)),
+        (.uploadTwice, maybe(5)),
       ]
     }
     // And half of them have work in them.

@@ -29,33 +29,6 @@ final class RunLog: Sendable {
     let values: [StateKey: StateValue]
   }
 
-  /// A replica has met another: what it writes after `last` names the other's writes up to `met`.
-  struct Meeting: Sendable {
-    let replica: ReplicaID
-    let last: UInt64
-    let other: ReplicaID
-    let met: UInt64
-  }
-
-  /// A replica has come to the end of an exchange: for what it writes after `last` it knew the settings at `cursor`, or
-  /// later ones, and what it may spend.
-  struct Homecoming: Sendable {
-    let replica: ReplicaID
-    let last: UInt64
-    let cursor: Cursor
-  }
-
-  /// What a device showed of the keys that it had written before it went home with its writes up to `last`, which hash
-  /// chains to `hash`: what the journal must make of them if nobody else writes there.
-  struct Forecast: Sendable {
-    let device: String
-    let replica: ReplicaID
-    let last: UInt64
-    let hash: UInt64
-    let cursor: Cursor?
-    let values: [StateKey: StateValue?]
-  }
-
   struct Seen: Sendable {
     var commands: [CommandID: Command] = [:]
     var commandOrder: [CommandID] = []
@@ -66,14 +39,9 @@ final class RunLog: Sendable {
     var syncs: [(id: CommandID, key: StateKey, report: Result<SyncReport, SwarmError>)] = []
     var violations: [SimulationViolation] = []
     var failedStarts = 0
-    /// Somebody has got files that are a copy of others, or older than they were.
-    var hasCopiedFiles = false
     /// A backup was restored.
     var hasRestored = false
-    var exchanges = 0
-    var meetings: [Meeting] = []
-    var homecomings: [Homecoming] = []
-    var forecasts: [Forecast] = []
+    var uploads = 0
     /// Ids of claims and receives: each attempt that found nothing was a command of its own.
     var waits: Set<CommandID> = []
     /// Messages as they were handed out.
@@ -189,12 +157,6 @@ final class RunLog: Sendable {
     }
   }
 
-  func note(copy values: [StateKey: StateValue], at cursor: Cursor, of reader: String) {
-    note("copy \(reader) \(cursor) \(values.count)") { seen in
-      seen.copies.append(Copy(reader: reader, cursor: cursor, values: values))
-    }
-  }
-
   /// A claim or a receive, under the ids that its attempts may have.
   func note(waiting id: CommandID, _ what: String) {
     note("\(what) \(id.low)") { seen in for attempt in 0..<50 { seen.waits.insert(id.attempt(attempt)) } }
@@ -228,17 +190,10 @@ final class RunLog: Sendable {
     seen.withLock { $0.contacts[agent, default: []].append(now) }
   }
 
-  func note(_ meeting: Meeting) { seen.withLock { $0.meetings.append(meeting) } }
-  func note(_ forecast: Forecast) { seen.withLock { $0.forecasts.append(forecast) } }
-  func note(_ homecoming: Homecoming) { seen.withLock { $0.homecomings.append(homecoming) } }
-  func noteCopiedFiles() { seen.withLock { $0.hasCopiedFiles = true } }
   func noteRestored() { seen.withLock { $0.hasRestored = true } }
-  var hasCopiedFiles: Bool { seen.withLock { $0.hasCopiedFiles } }
-  var hasRestored: Bool { seen.withLock { $0.hasRestored } }
 
-  /// A replica and the swarm have exchanged what each lacked.
-  func note(exchange reader: String) {
-    note("exchange \(reader)") { $0.exchanges += 1 }
+  func note(upload text: String) {
+    note("upload \(text)") { $0.uploads += 1 }
   }
 
   func note(_ report: Result<SyncReport, SwarmError>, of id: CommandID, key: StateKey) {

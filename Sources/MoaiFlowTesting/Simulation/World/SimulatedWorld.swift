@@ -13,7 +13,7 @@ final class SimulatedWorld: Sendable {
   let editors: [SimulatedEditor]
   let pollers: [SimulatedReader]
   let followers: [SimulatedReader]
-  let devices: [SimulatedDevice]
+  let folders: [SimulatedFolder]
   let workers: [SimulatedWorker]
   let voters: [SimulatedVoter]
   /// Where there are several hubs: gives signs of life to the last of them, for as long as anybody looks after the agents.
@@ -61,12 +61,12 @@ final class SimulatedWorld: Sendable {
     }
     pollers = [reader("poller-1"), reader("poller-2"), reader("sleeper")]
     followers = [reader("follower-1"), reader("follower-2", of: 1)]
-    devices = ["erin", "frank", "grace"].enumerated().map { number, agent in
+    folders = ["erin", "frank", "grace"].enumerated().map { number, agent in
       // Most clocks are about right; what one writes whose clock is far ahead is kept, and told.
       let skew = [0, 0, -7_000, 2_000, 50_000, 7_200_000][random.below(number == 2 ? 6 : 4)]
-      let sources = Replica.Sources(now: { wall.now + Int64(skew) }, newID: { ids.replicaID() })
-      return SimulatedDevice(
-        name: "device-\(number + 1)", agent: agent, link: link(), sources: sources, log: log, seed: random.next())
+      return SimulatedFolder(
+        name: "folder-\(number + 1)", agent: agent, id: ReplicaID(random.next()), link: link(), log: log,
+        now: { wall.now + Int64(skew) })
     }
     voters = Workload.voters.map { SimulatedVoter(SimulatedAgent(name: $0, link: link(), log: log), log: log) }
     steady =
@@ -78,7 +78,7 @@ final class SimulatedWorld: Sendable {
   }
 
   private var links: [SimulatedLink] {
-    agents.map(\.link) + workers.map(\.link) + pollers.map(\.link) + followers.map(\.link) + devices.map(\.link)
+    agents.map(\.link) + workers.map(\.link) + pollers.map(\.link) + followers.map(\.link) + folders.map(\.link)
   }
 
   /// One of the hubs. Where there is one, no dice are thrown.
@@ -87,7 +87,6 @@ final class SimulatedWorld: Sendable {
   func begin() async {
     for host in hosts { await host.start() }
     for follower in followers { follower.follow() }
-    for device in devices { await device.start() }
     for agent in agents.prefix(3) { await agent.openSession(at: coordinator) }
   }
 
@@ -96,7 +95,7 @@ final class SimulatedWorld: Sendable {
     var dice = SplitMix64(seed: step.seed)
     let agent = agents[dice.below(agents.count)]
     let link = links[dice.below(links.count)]
-    let device = devices[dice.below(devices.count)]
+    let folder = folders[dice.below(folders.count)]
     let worker = workers[dice.below(workers.count)]
     switch step.kind {
     case .write: await agent.write(dice)
@@ -153,26 +152,18 @@ final class SimulatedWorld: Sendable {
     case .writeOffline:
       // Now and then all of them do the same at the same instant.
       let isTogether = dice.below(8) == 0
-      for device in isTogether ? devices : [device] { await device.write(dice) }
+      for folder in isTogether ? folders : [folder] { folder.write(dice) }
     case .spendOffline:
       if dice.below(4) == 0 { await agent.openBudget(dice) }
-      await device.spend(dice)
-    case .exchange:
-      guard dice.below(8) == 0 else {
-        await device.exchange()
-        break
-      }
-      // All at once, as when the network comes back.
-      for device in devices { courier.send { await device.exchange() } }
-    case .meet: await device.meet(devices[dice.below(devices.count)])
-    case .crashDevice: await crash(device, &dice)
-    case .deviceFault:
-      let faults = SimulatedFiles.Fault.allCases
-      device.files.willMeet(faults[dice.below(faults.count)])
-    case .closeReplica: await close(device)
-    case .newcomer: await newcomer(device, &dice)
-    case .twins: await twins(device, &dice)
-    case .busyDevice: await busy(device, &dice)
+      await folder.spend(dice)
+    case .upload: await folder.upload()
+    case .uploadAll: for folder in folders { courier.send { await folder.upload() } }
+    case .uploadTwice: for _ in 0..<2 { courier.send { await folder.upload() } }
+    case .meet: await folder.meet(folders[dice.below(folders.count)].replica, announcing: dice.below(2) == 0)
+    case .closeReplica: _ = try? await agents[0].link.closeReplica(folder.currentID)
+    case .restoreFolder: folder.restoreBackup()
+    case .newFolder: folder.replace(by: ScriptedReplica(folder.replica.agent, id: ReplicaID(dice.next())))
+    case .twins: makeTwins(of: folder, &dice)
     case .register: await worker.register(dice)
     case .silence: await watch(&dice)
     case .addTask: await worker.addTask(dice)
@@ -250,7 +241,6 @@ final class SimulatedWorld: Sendable {
       log.noteRestored()
       await clock.pass(dice.below(50))
       await attempt { try await self.disk.restoreBackup() }
-      await keepOneOfEachCopy()
     }
     for host in paused {
       host.resume()
@@ -292,7 +282,7 @@ final class SimulatedWorld: Sendable {
     for host in hosts { try? await host.running?.swarm.tickIfDue(now: disk.time.now) }
     // Late answers to full syncs are writes too.
     await clock.pass(5_000)
-    await bringDevicesHome()
+    await uploadAllFolders()
     for poller in pollers {
       if !(await poller.poll(SplitMix64(seed: 1), isPatient: true)) {
         log.violation("§5.3", "\(poller.name) does not come to the end of the changes")

@@ -29,6 +29,5 @@ final class SeededIDs: Sendable {
   }
 
   func epoch() -> Epoch { Epoch(random.withLock { $0.next() }) }
-  func replicaID() -> ReplicaID { ReplicaID(random.withLock { $0.next() }) }
   func commandID() -> CommandID { random.withLock { CommandID(using: &$0) } }
 }

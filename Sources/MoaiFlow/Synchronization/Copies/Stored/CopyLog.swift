@@ -18,7 +18,7 @@ struct CopyLog: Sendable {
   }
 
   private static let version: UInt64 = 1
-  private static let header = CheckpointRecord.Position(table: 200, id: [])
+  static let header = CheckpointRecord.Position(table: 200, id: [])
   /// One record replaces the log once the later ones are this many, or exceed both this size and the first record.
   private static let compaction = (records: 2_000, bytes: 256 << 10)
   /// The age from which the swarm may have forgotten an edit's ID, with a day's margin for clocks.
@@ -144,7 +144,7 @@ struct CopyLog: Sendable {
   private func check(header record: StoredRecord) throws(JournalError) {
     var reader = ByteReader(record.bytes ?? [])
     guard record.position == Self.header, let version = try? reader.varint("copy.version") else {
-      throw .notOurs("the store does not hold a copy; give each copy and each replica its own store")
+      throw .notOurs("the store does not hold a copy; give each copy its own store")
     }
     guard version <= Self.version else {
       throw .notOurs("the copy's store has format \(version), and this program reads up to \(Self.version); upgrade it")

@@ -7,88 +7,106 @@ import Testing
 /// What offline replicas remove of each other's writes, where the swarm gets the removal first (rule §5.6).
 @Suite(.patience) struct EarlyRemovalTests {
   /// Alice has written, and Bob has met her.
-  private func meeting(_ bench: ReplicaBench) async throws -> (alice: Replica, bob: Replica) {
-    let (alice, bob) = (try await bench.replica("alice"), try await bench.replica("bob"))
-    try await alice.add("x", to: "tags")
-    try await alice.add("y", to: "tags")
-    try await alice.put(1, field: "f", in: "m")
-    try await alice.set("note", to: "hi")
-    try await alice.increment("n", by: 5)
-    try await bob.exchange(with: alice)
+  private func meeting() throws -> (alice: ScriptedReplica, bob: ScriptedReplica) {
+    var (alice, bob) = (try ScriptedReplica("alice"), try ScriptedReplica("bob", id: 0xB))
+    try alice.write("tags", .add("x"))
+    try alice.write("tags", .add("y"))
+    try alice.write("m", .put(field: "f", 1))
+    try alice.write("note", .assign("hi"))
+    try alice.write("n", .increment(5))
+    bob.meet(alice)
     return (alice, bob)
   }
 
   @Test("§5.6 what was met and removed is gone, also when the swarm gets the removal before the write")
   func removalFirst() async throws {
-    let bench = try await ReplicaBench()
-    let swarm = try await bench.swarmBench.open()
-    let (alice, bob) = try await meeting(bench)
-    try await bob.remove("x", from: "tags")
-    try await bob.removeField("f", from: "m")
-    try await bob.delete("note")
-    try await bob.delete("n")
-    for replica in [bob, alice, bob] {
-      let report = try await replica.exchange(with: swarm)
-      #expect(report.refused.isEmpty)
-    }
+    let swarm = try await SwarmBench().open()
+    var (alice, bob) = try meeting()
+    try bob.write("tags", .remove("x"))
+    try bob.write("m", .removeField("f"))
+    try bob.delete("note")
+    try bob.delete("n")
+    for replica in [bob, alice] { #expect(try await replica.upload(to: swarm).refused.isEmpty) }
     #expect(try await swarm.values() == [StateKey("tags"): ["y"]])
-    for replica in [alice, bob] { #expect(try await replica.values == swarm.values()) }
   }
 
   @Test("§4.8 a counter that was received from a peer and deleted is gone, also if the peer reconnects first")
   func counterFromPeer() async throws {
-    let bench = try await ReplicaBench()
-    var swarm = try await bench.swarmBench.open()
-    let (alice, bob) = try await meeting(bench)
-    try await bob.delete("n")
-    try await alice.exchange(with: swarm)
+    let bench = try await SwarmBench()
+    var swarm = try await bench.open()
+    var (alice, bob) = try meeting()
+    try bob.delete("n")
+    try await alice.upload(to: swarm)
     // The checkpoint must remember whose increment it was.
     try await swarm.close()
-    swarm = try await bench.swarmBench.open()
-    try await bob.exchange(with: swarm)
+    swarm = try await bench.open()
+    try await bob.upload(to: swarm)
     #expect(try await swarm.state.read("n") == nil)
   }
 
   @Test("§4.8 a counter survives its deletion if the peer incremented it again after they had met")
   func counterIncrementedLater() async throws {
-    let bench = try await ReplicaBench()
-    let swarm = try await bench.swarmBench.open()
-    let (alice, bob) = try await meeting(bench)
-    try await bob.delete("n")
-    try await alice.increment("n")
-    for replica in [alice, bob] { try await replica.exchange(with: swarm) }
+    let swarm = try await SwarmBench().open()
+    var (alice, bob) = try meeting()
+    try bob.delete("n")
+    try alice.write("n", .increment(1))
+    for replica in [alice, bob] { try await replica.upload(to: swarm) }
     #expect(try await swarm.state.read("n")?.value == 6)
   }
 
   @Test("§4.8 a replica's deletion removes its own writes from a key that another agent created meanwhile")
   func ownWritesInAnotherIncarnation() async throws {
-    let bench = try await ReplicaBench()
-    let swarm = try await bench.swarmBench.open()
-    let (alice, carol) = (try await bench.replica("alice"), try await swarm.join(as: "carol"))
+    let bench = try await SwarmBench()
+    let swarm = try await bench.open()
+    let carol = try await swarm.join(as: "carol")
     try await carol.state.add("carol's", to: "tags")
     try await carol.state.set("note", to: "carol's")
     bench.time.now += 10
-    try await alice.add("alice's", to: "tags")
-    try await alice.set("note", to: "alice's")
-    for key in ["tags", "note"] { try await alice.delete(key) }
-    try await alice.exchange(with: swarm)
+    var alice = try ScriptedReplica("alice")
+    try alice.write("tags", .add("alice's"), at: bench.time.now)
+    try alice.write("note", .assign("alice's"))
+    for key in ["tags", "note"] { try alice.delete(key) }
+    try await alice.upload(to: swarm)
     #expect(try await swarm.values() == [StateKey("tags"): ["carol's"], StateKey("note"): "carol's"])
-    #expect(try await alice.values == swarm.values())
+  }
+
+  @Test("§4.8 a replica's deletion spares a counter that another agent has incremented")
+  func deletedWhileOthersCount() async throws {
+    let swarm = try await SwarmBench().open()
+    try await swarm.join(as: "bob").state.increment("c", by: 1)
+    var alice = try ScriptedReplica("alice")
+    try alice.write("c", .increment(5))
+    try alice.delete("c")
+    try await alice.upload(to: swarm)
+    #expect(try await swarm.value("c") == 6)
+  }
+
+  @Test("§4.8 a map that a replica deleted, and that others have emptied meanwhile, is gone")
+  func deletedAndEmptied() async throws {
+    let swarm = try await SwarmBench().open()
+    let dave = try await swarm.join(as: "dave")
+    try await dave.state.put(1, field: "f", in: "m")
+    var alice = try ScriptedReplica("alice")
+    alice.cursor = try await swarm.status().cursor
+    try alice.delete("m")
+    try await dave.state.removeField("f", from: "m")
+    try await alice.upload(to: swarm)
+    #expect(try await swarm.value("m") == nil)
   }
 
   @Test("§5.6 what its writer wrote after they had met is not concerned, and neither is what others write")
   func laterWrites() async throws {
-    let bench = try await ReplicaBench()
-    let swarm = try await bench.swarmBench.open()
-    let (alice, bob) = try await meeting(bench)
-    try await bob.remove("x", from: "tags")
-    try await bob.delete("note")
-    try await bob.exchange(with: swarm)
+    let bench = try await SwarmBench()
+    let swarm = try await bench.open()
+    var (alice, bob) = try meeting()
+    try bob.write("tags", .remove("x"))
+    try bob.delete("note")
+    try await bob.upload(to: swarm)
     try await swarm.join(as: "carol").state.set("note", to: "carol's")
     bench.time.now += 10
-    try await alice.add("x", to: "tags")
-    try await alice.set("note", to: "again")
-    try await alice.exchange(with: swarm)
+    try alice.write("tags", .add("x"), at: bench.time.now)
+    try alice.write("note", .assign("again"))
+    try await alice.upload(to: swarm)
     #expect(try await swarm.value("tags") == ["x", "y"])
     #expect(try await swarm.value("note") == "again")
     #expect(try await swarm.value("n") == 5)
@@ -96,12 +114,11 @@ import Testing
 
   @Test("§6.2 a rewind of the removal brings back what came after it")
   func rewound() async throws {
-    let bench = try await ReplicaBench()
-    let swarm = try await bench.swarmBench.open()
-    let (alice, bob) = try await meeting(bench)
+    let swarm = try await SwarmBench().open()
+    var (alice, bob) = try meeting()
     try await swarm.join(as: "carol").state.add("z", to: "tags")
-    try await bob.remove("x", from: "tags")
-    for replica in [bob, alice] { try await replica.exchange(with: swarm) }
+    try bob.write("tags", .remove("x"))
+    for replica in [bob, alice] { try await replica.upload(to: swarm) }
     #expect(try await swarm.value("tags") == ["y", "z"])
     let request = RewindRequest(.agent(try AgentID("bob"), since: .revision(0)))
     try await swarm.join(as: "carol").state.rewind(request)

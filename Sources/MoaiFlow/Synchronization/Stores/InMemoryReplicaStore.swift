@@ -1,6 +1,6 @@
 import Synchronization
 
-/// A replica's records in memory: the reference for stores, and for replicas that need not outlive their process.
+/// A store in memory: the reference for other stores, and for copies that need not outlive their process.
 public final class InMemoryReplicaStore: ReplicaStore {
   private struct Contents {
     var records: [CheckpointRecord.Position: [UInt8]] = [:]

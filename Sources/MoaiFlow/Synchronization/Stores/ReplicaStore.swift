@@ -1,6 +1,6 @@
-/// Where one offline replica keeps itself: records by (table, id), changed in atomic and durable steps.
+/// The store of one copy or collection: records by (table, id), changed in atomic and durable steps.
 ///
-/// A seam as ``Journal`` is one: the replica decides what the records mean, the store that none is lost or half written.
+/// A seam as ``Journal`` is one: the copy decides what the records mean, the store that none is lost or half written.
 /// A store conforms by passing `ReplicaStoreContract` in `MoaiFlowTesting`.
 public protocol ReplicaStore: Sendable {
   /// Every record, in the order of (table, id bytes).
