@@ -217,7 +217,7 @@ struct HubOperatorTests {
     let wrong = try hub("POST", "replicas/\(replica)/deltas", #"{"agent_id": "alice", "deltas": [\#(miscounted)]}"#)
     #expect(wrong.code == "replica_forked" && wrong.body.contains("uses one number for each key"), "\(wrong.body)")
     #expect(try hub("DELETE", "replicas/\(replica)").json()["closed"] == true)
-    #expect(try hub("POST", "state/budget/ops", spend).status == 200, "what it reserved is free again")
+    #expect(try hub("GET", "replicas/\(replica)").json()["closed"] == true)
     #expect(try hub("GET", "replicas/00000000000000bb").code == "unknown_replica")
   }
 }

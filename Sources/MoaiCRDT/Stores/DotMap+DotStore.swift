@@ -17,16 +17,6 @@ extension DotMap: DotStore {
     }
   }
 
-  /// The writes of one replica, in order.
-  @inlinable
-  func dots(of replica: ReplicaID) -> [Dot] {
-    guard let line = log.lines.first(where: { $0.replica == replica }) else { return [] }
-    return line.entries.compactMap { entry in
-      let dot = Dot(replica, entry.number)
-      return stores[Int(entry.slot)].contains(dot) ? dot : nil
-    }
-  }
-
   @inlinable
   public mutating func remove(_ dot: Dot) {
     guard let slot = log.slot(of: dot) else { return }
