@@ -209,5 +209,5 @@ extension CounterRight {
   package static let answered: [JSONSchema.Field] = [.number("down").required, .number("up").required]
 
   /// `{down, up}`.
-  var json: StateValue { ["down": .int(down), "up": .int(up)] }
+  package var json: StateValue { ["down": .int(down), "up": .int(up)] }
 }
