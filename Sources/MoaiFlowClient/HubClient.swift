@@ -137,8 +137,7 @@ public struct HubClient: Sendable {
       .delete, ["v1", "swarms", name.description], query: [("revoke_tokens", revokingTokens ? "true" : nil)],
       marks: ["deleted"])
     let response = try await transport.write(call, id: transport.newID())
-    // A hub before 0.8.0 reports no tokens.
-    return (try? response.reading { try SwarmDeletion.form.read($0) }) ?? SwarmDeletion(tokens: [], revokedTokens: [])
+    return try response.reading { try SwarmDeletion.form.read($0) }
   }
 }
 

@@ -17,7 +17,12 @@ extension HubSwarm {
       .post, ["mcp"], query: [("swarm", name.description), ("agent_id", agent.description)], body: message, wait: wait,
       marks: ["jsonrpc"])
     switch try await transport.perform(call, headers: [("Idempotency-Key", transport.newID().description)]) {
-    case .success(let response): return .message(response.fields.object)
+    case .success(let response):
+      // JSON-RPC reports an unknown tool in a successful HTTP response.
+      if response.fields.optional("error") != nil, let text = await transport.versionCheck.mismatch(at: response.place) {
+        return .problem(code: "invalid", detail: text)
+      }
+      return .message(response.fields.object)
     case .failure(let problem): return .problem(code: problem.code, detail: problem.detail)
     }
   }

@@ -31,7 +31,7 @@ extension HubSwarm {
     for try await part in response.body { try await write(Array(part.readableBytesView)) }
   }
 
-  /// A hub of release 0.3.0 ignores the header, and so accepts an invalid one.
+  /// Whether the hub rejects an invalid header of rights. A hub that ignores the header would not limit a sandbox.
   package func enforcesAttemptRights() async throws -> Bool {
     try await transport.relay("GET", "/v1/swarms", headers: [(AttemptRights.header, "?")], body: []).status
       == .badRequest

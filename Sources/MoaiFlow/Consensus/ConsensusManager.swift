@@ -94,10 +94,9 @@ public struct ConsensusManager: Sendable {
   public func propose(
     _ specification: ProposalSpecification, onApproval writes: [WriteRequest] = [], id: CommandID? = nil
   ) async throws(SwarmError) -> ProposalID {
-    let outcome = try await TaskAttempt.addingTask(to: specification, at: \.task, isOptional: true) {
-      specification throws(SwarmError) in
-      try await perform(.propose(specification, writes: [], proposed: nil), writes: writes, id: id)
-    }
+    var specification = specification
+    specification.task = specification.task ?? TaskAttempt.currentTask
+    let outcome = try await perform(.propose(specification, writes: [], proposed: nil), writes: writes, id: id)
     guard case .proposed(let proposal) = outcome else { connection.mismatch() }
     return proposal
   }

@@ -81,8 +81,7 @@ extension JournalRefusal {
     switch code {
     case "future_revision": self = .notThere(try fields.integer("revision"), head: try fields.integer("head"))
     case "not_first": self = .notFirst(after: try fields.integer("after"))
-    // Releases up to 9dea53e0 report it as `trimmed`.
-    case "already_applied", "trimmed": self = .answerTrimmed(horizon: try fields.integer("horizon"))
+    case "already_applied": self = .answerTrimmed(horizon: try fields.integer("horizon"))
     default: return nil
     }
   }

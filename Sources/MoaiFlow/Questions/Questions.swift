@@ -58,10 +58,9 @@ public struct QuestionDesk: Sendable {
     _ question: Question, onAnswer writes: [String: [WriteRequest]] = [:], waiting limit: Duration = .zero,
     id: CommandID? = nil
   ) async throws(SwarmError) -> QuestionStatus {
-    try await TaskAttempt.addingTask(to: question, at: \.task, isOptional: question.name == nil) {
-      question throws(SwarmError) in
-      try await ask(try QuestionRequest(question, byChoice: writes.byExactChoice), waiting: limit, id: id)
-    }
+    var question = question
+    question.task = question.task ?? TaskAttempt.currentTask
+    return try await ask(try QuestionRequest(question, byChoice: writes.byExactChoice), waiting: limit, id: id)
   }
 
   package func ask(_ asked: QuestionRequest, waiting limit: Duration, id: CommandID?) async throws(SwarmError)

@@ -17,13 +17,13 @@ package struct PartAddress: Sendable, Hashable {
 extension SwarmConnection {
   /// Reads parts from one state, and verifies checks in that state.
   ///
-  /// - Returns: the first parts, and at least one. Large values and older hubs leave the others to the next call.
+  /// - Returns: the first parts, and at least one. Large values leave the others to the next call.
   package func read(_ parts: [PartAddress], confirming checks: [WriteRequest]) async throws(SwarmError) -> [PartReading]
   {
     guard 1...PartAddress.limit ~= parts.count else {
       throw .invalid(field: "/parts", "must have 1 to \(PartAddress.limit) parts, not \(parts.count)")
     }
-    var operation = SwarmOperation<[PartReading]>(
+    let operation = SwarmOperation<[PartReading]>(
       runLocally: { swarm throws(SwarmError) in try await swarm.readings(of: parts, confirming: checks) },
       request: { RemoteRequest(reading: parts, confirming: checks) },
       decode: { fields in
@@ -31,11 +31,7 @@ extension SwarmConnection {
           value: parts.count == 1
             ? [try PartReading.form.read(fields)] : try fields.list("parts", PartReading.form.read))
       }, timeout: .zero, isCancellable: false)
-    guard parts.count > 1 else { return try await run(operation) }
-    // A hub before release 0.8.0 lacks the route. A real failure repeats itself in the single read.
-    operation.recover = { if case .engine(.failed) = $0 { [] } else { nil } }
-    let readings = try await run(operation)
-    return readings.isEmpty ? try await read([parts[0]], confirming: checks) : readings
+    return try await run(operation)
   }
 }
 

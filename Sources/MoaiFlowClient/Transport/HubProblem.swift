@@ -6,7 +6,7 @@ struct HubProblem: Error, Sendable {
   var error: SwarmError
   /// As the hub said it.
   let code: String
-  let detail: String
+  var detail: String
   /// Whether the same request may succeed later.
   let isPassing: Bool
   let retryAfter: Duration?
@@ -39,6 +39,12 @@ struct HubProblem: Error, Sendable {
     }
   }
 
+  /// Whether the hub may not know the request's route, method, fields or parameters.
+  var isNotUnderstood: Bool {
+    if case .refused = error { return false }
+    return ["invalid", "not_found", "method_not_allowed"].contains(code)
+  }
+
   private static func error(status: Int, code: String, _ fields: WireObject) -> SwarmError {
     let detail = fields.optional("detail")?.stringValue ?? "the hub responded with status \(status)"
     switch code {
@@ -64,9 +70,8 @@ struct HubProblem: Error, Sendable {
     case "quorum_not_reached":
       guard let report = try? SyncReport(answer: fields.object("report")) else { break }
       return .quorumNotReached(report)
-    // A hub of release 9dea53e0 adds a key to a stale plain write, and only a horizon to a write that it already applied.
-    case "trimmed" where fields.optional("state_key") == nil && fields.optional("horizon") == nil:
-      return .trimmed(detail)
+    // With a key, it is the refusal of a plain write.
+    case "trimmed" where fields.optional("state_key") == nil: return .trimmed(detail)
     default: break
     }
     if let refusal = try? Refusal(answer: fields) { return .refused(refusal) }

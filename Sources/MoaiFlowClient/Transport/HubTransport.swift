@@ -35,6 +35,7 @@ final class HubTransport: Sendable {
   private let streams: HTTPClient
   /// Nil if there is no other hub to fail over to.
   private let watchdog: HubWatchdog?
+  let versionCheck: HubVersionCheck
   private let seen: SeenPositions
   private let lastStaleness = Mutex<Duration?>(nil)
   /// The link that this client's synchronized copies share, by swarm.
@@ -52,6 +53,7 @@ final class HubTransport: Sendable {
     requests = HubTransport.client(silence: nil)
     streams = HubTransport.client(silence: options.silence)
     watchdog = bases.count > 1 ? HubWatchdog(streams) : nil
+    versionCheck = HubVersionCheck(streams)
   }
 
   deinit {
@@ -255,7 +257,7 @@ final class HubTransport: Sendable {
         problem.error = RefusedToken.error(problem.error)
         return .reply(.problem(problem))
       }
-      return .reply(reply)
+      return .reply(await versionCheck.explaining(reply, from: base))
     } catch SwarmError.unreachable(let why) {
       return .unreached(why)
     } catch  where Task.isCancelled {
@@ -390,7 +392,7 @@ final class HubTransport: Sendable {
       let response = try await tokens.authorizing(request(call, headers)) {
         try await client.execute($0, deadline: .distantFuture)
       }
-      do { try await HubTransport.requireOwn(response, of: type, at: base, call) } catch let error as SwarmError {
+      do { try await requireOwn(response, of: type, at: base, call) } catch let error as SwarmError {
         throw response.status == .unauthorized && tokens.isRenewable ? RefusedToken.error(error) : error
       }
       note(response.headers.first(name: "Moai-Cursor"), of: call, from: asked)
@@ -412,14 +414,14 @@ extension HubTransport {
   /// Checks that a response is a 200 with the expected media type.
   ///
   /// - Throws: `.unreachable` for a transient failure, and otherwise the hub's error.
-  private static func requireOwn(
+  private func requireOwn(
     _ response: HTTPClientResponse, of type: String, at place: String, _ call: HubCall
   ) async throws {
     let head = response.hubHead
     if head.status == 200, head.type == type { return }
     let body = try await response.body.collect(upTo: 1 << 20)
-    switch HubReply(head, body, at: place, call) {
-    case .problem(let problem) where problem.code == misdirected:
+    switch await versionCheck.explaining(HubReply(head, body, at: place, call), from: place) {
+    case .problem(let problem) where problem.code == HubTransport.misdirected:
       throw SwarmError.unreachable("a different hub is now listening at \(place)")
     case .problem(let problem):
       throw problem.isPassing ? SwarmError.unreachable(problem.error.description) : problem.error

@@ -41,8 +41,10 @@ package struct LocalHub: ForwardingConnection {
       }
       return hub.swarm(swarm)
     }
+    // The regular client reports a hub that is too old for a request.
     guard port != 0, case .answer(let health)? = send(HubCall(.get, ["healthz"]), id: nil),
-      health.fields.optional("id")?.stringValue == id
+      health.fields.optional("id")?.stringValue == id,
+      health.fields.optional("version")?.stringValue.flatMap(HubVersionCheck.mismatch(with:)) == nil
     else { return nil }
   }
 

@@ -4,8 +4,7 @@ package import MoaiFlow
 /// How the stdio server forwards a tool call: as one `tools/call` message to the hub's `/mcp`, with a mark in `_meta`.
 ///
 /// The mark changes two things. The hub leaves the agent's heartbeats and leases to the stdio server. It also responds
-/// with 503 after a transient failure, so that the HTTP client retries or fails over. A hub that does not know the mark
-/// still executes the call.
+/// with 503 after a transient failure, so that the HTTP client retries or fails over.
 package enum MCPRelay {
   private static let mark = "moai-flow/relayed"
   private static let conversationField = "moai-flow/conversation"
@@ -24,8 +23,7 @@ package enum MCPRelay {
   package static func result(in response: StateObject) -> StateObject {
     if let result = response["result"]?.objectValue { return result }
     let detail = response["error"]?["message"]?.stringValue ?? "the hub's response has no result"
-    return MCPFailure(code: "invalid", detail: "\(detail); if the hub is older than this MCP server, restart the hub")
-      .result()
+    return MCPFailure(code: "invalid", detail: detail).result()
   }
 
   static func isRelayed(_ message: StateValue) -> Bool { message["params"]?["_meta"]?[mark] == true }

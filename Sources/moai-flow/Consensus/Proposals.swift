@@ -151,8 +151,7 @@ struct ProposalsShow: SwarmCommand {
     if output.json { return try output.write(status.json) }
     var lines = lines(of: status)
     if status.decision == nil, status.onApproval != [] {
-      // A hub of an earlier release has no diffs.
-      let changes = try? await target.readingSwarm { try await $0.proposals.changes(of: id) }
+      let changes = try await target.readingSwarm { try await $0.proposals.changes(of: id) }
       for line in changes?.flatMap(\.lines) ?? [] { lines.add("diff", line) }
     }
     try lines.write()

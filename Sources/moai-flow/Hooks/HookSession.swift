@@ -69,8 +69,7 @@ struct HookSession {
     let gone = leaving.filter { $0 != name && registry.isAbandoned($0, by: client) }
     try await target.writingSwarm { swarm in
       for agent in leaving { _ = try await swarm.releaseAll(of: agent) }
-      // A hub of release 0713955 has no reservations.
-      let reservations = (try? await swarm.allReservations()) ?? []
+      let reservations = try await swarm.allReservations()
       try await swarm.release(reservations.filter { holders.contains($0.agent) })
       for agent in gone where try await swarm.agents.status(of: "\(agent)") != nil {
         try await swarm.presence(of: agent).unregister()

@@ -18,8 +18,7 @@ struct SessionStart {
     do {
       let (page, held) = try await target.writingSwarm { swarm in
         let page = try await swarm.catchUp(agent, acknowledging: nil, maxBytes: SessionStart.newsLimit)
-        // A hub of release 0713955 has no reservations.
-        let reservations = (try? await swarm.allReservations()) ?? []
+        let reservations = try await swarm.allReservations()
         return (
           page, reservations.filter { $0.agent == agent && $0.request.lease == nil && !EditReservation.isOne($0) }
         )

@@ -143,7 +143,7 @@ struct RunCommand: AsyncParsableCommand {
     if settings.isSandboxed, try await !hub.swarm.enforcesAttemptRights() {
       throw Failure(
         .usage,
-        "the hub is too old to limit the rights of sandboxed agents; upgrade it, or restart a local one with 'moai-flow stop'"
+        "the hub does not limit the rights of sandboxed agents; upgrade it, or restart a local one with 'moai-flow stop'"
       )
     }
 

@@ -34,34 +34,29 @@ import Testing
     #expect(try await doc.swarm.value("tickets") == ["12A"])
   }
 
-  /// Counts the requests, and can lack the route for several keys.
+  /// Counts the requests.
   private final class Reads: ForwardingConnection {
     let base: any SwarmConnection
-    let isOld: Bool
     let count = Atomic(0)
 
-    init(_ base: Swarm, isOld: Bool) {
-      self.base = base
-      self.isOld = isOld
-    }
+    init(_ base: Swarm) { self.base = base }
 
     func run<Value>(_ operation: SwarmOperation<Value>) async throws(SwarmError) -> Value {
       let path = (try? operation.request())?.path
-      if isOld, path == ["read"], let value = operation.recover(.engine(.failed("no such route"))) { return value }
       if path?.last == "read" { count.add(1, ordering: .relaxed) }
       return try await base.run(operation)
     }
   }
 
   @Test(
-    "§4.20 several keys need one request, or more at the limits and at an older hub",
-    arguments: [(3, 1, false, 1), (250, 1, false, 3), (12, 500_000, false, 2), (3, 1, true, 3)])
-  func manyKeys(count: Int, bytes: Int, isOld: Bool, requests: Int) async throws {
+    "§4.20 several keys need one request, or more at the limits",
+    arguments: [(3, 1, 1), (250, 1, 3), (12, 500_000, 2)])
+  func manyKeys(count: Int, bytes: Int, requests: Int) async throws {
     let doc = try await DocumentBench(1)
     let keys = (0..<count).map { "k\($0)" }
     let value = StateValue(String(repeating: "x", count: bytes))
     for key in keys.dropFirst() { try await doc.ann.set(key, to: value) }
-    let reads = Reads(doc.swarm, isOld: isOld)
+    let reads = Reads(doc.swarm)
     try await StateSynchronizer(
       connection: reads, coordinator: doc.swarm.coordinator, agent: try AgentID("ann"), via: nil
     ).transact { tx in

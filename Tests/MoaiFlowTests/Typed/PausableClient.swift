@@ -11,15 +11,12 @@ final class PausableClient: CopyHost, ForwardingConnection {
   let copySettings: CopySettings
   private let swarm: Swarm
   private let agent: AgentID
-  private let isOldHub: Bool
   private let link = Mutex(WeakReference<CopyLink>())
   /// Nil unless the client is paused.
   private let waiters = Mutex<[Waiter]?>(nil)
 
-  /// - Parameter isOldHub: whether the swarm seems to be a hub of 0.6.0.
-  init(_ name: String, in swarm: Swarm, clock: any Clock<Duration> = .continuous, isOldHub: Bool = false) throws {
+  init(_ name: String, in swarm: Swarm, clock: any Clock<Duration> = .continuous) throws {
     self.swarm = swarm
-    self.isOldHub = isOldHub
     agent = try AgentID(name)
     copySettings = CopySettings(
       clock: clock, monotonic: { 0 }, makeID: swarm.copySettings.makeID, wall: swarm.copySettings.wall,
@@ -43,11 +40,7 @@ final class PausableClient: CopyHost, ForwardingConnection {
   func streamCopies(on stream: CopyStreamID, _ receive: @escaping @Sendable (CopyEvent) async -> Void)
     async throws(SwarmError)
   {
-    try await swarm.streamCopies(on: stream) { [isOldHub] event in
-      guard isOldHub, case .update(var update) = event else { return await receive(event) }
-      update.policy?.acceptsEditRules = false
-      await receive(.update(update))
-    }
+    try await swarm.streamCopies(on: stream, receive)
   }
 }
 

@@ -116,14 +116,4 @@ import Testing
     #expect(rules.json == ["/a": "whole"])
     #expect(try EditRules(json: rules.json, at: .root) == rules)
   }
-
-  @Test func anOldHubGetsNoRules() async throws {
-    let state = try await PausableClient("ann", in: SwarmBench().open(), isOldHub: true).state
-    #expect(
-      await swarmError { _ = try await state.shared("doc", initial: Varied()) }?.description.contains("too old") == true
-    )
-    var copy = CopyValue(type: nil)
-    try copy.addPatch(to: 1, exact: nil, rules: EditRules([.root: .whole]))
-    #expect(copy.edits(atMost: 1, bytes: 1_000, fromAbsent: false, at: 0).map { $0.json["rules"] } == [.none])
-  }
 }

@@ -7,8 +7,6 @@ struct TaskAttempt: Sendable {
     /// Nil if the worker claims nothing now.
     var nextClaim: NextClaim? { get }
     func start(_ leases: [Lease], renewingAtOnce: Bool) async
-    /// Notes that the hub completes tasks only without a claim.
-    func stopCombining()
   }
 
   /// The first event decides the attempt's outcome.
@@ -134,12 +132,10 @@ struct TaskAttempt: Sendable {
 
   private func complete(with result: StateValue?, then successor: some Successor) async -> Duration? {
     do throws(SwarmError) {
-      let claim = successor.nextClaim
-      if let claim, let receipt = await complete(with: result, claiming: claim, for: successor) {
-        _ = try receipt.get()
+      if let claim = successor.nextClaim {
+        try await complete(with: result, claiming: claim, for: successor)
       } else {
         _ = try await send { id throws(SwarmError) in try await tasks.complete(lease.token, result: result, id: id) }
-        if claim != nil { successor.stopCombining() }
       }
     } catch .refused(.task(.wrongState(_, .completed))) {
       // The handler has completed the task itself, for example with writes.
@@ -153,19 +149,17 @@ struct TaskAttempt: Sendable {
     return nil
   }
 
-  /// Nil if the whole request failed, as it does at a hub before release 0.8.0.
-  private func complete(with result: StateValue?, claiming claim: NextClaim, for successor: some Successor) async
-    -> Result<CompletionReceipt, SwarmError>?
+  private func complete(with result: StateValue?, claiming claim: NextClaim, for successor: some Successor)
+    async throws(SwarmError)
   {
     var tries = 0
-    let receipt = try? await send { id throws(SwarmError) in
+    let receipt = try await send { id throws(SwarmError) in
       tries += 1
       return try await tasks.complete([CompletionRequest(lease.token, result: result)], then: claim, id: id)
     }
-    guard let receipt else { return nil }
     // The lease of a repeated claim may be almost over.
     await successor.start(receipt.leases, renewingAtOnce: tries > 1)
-    return receipt.results.first
+    _ = try receipt.results.first?.get()
   }
 
   private func fail(with error: any Error) async -> Duration? {
@@ -206,21 +200,6 @@ struct TaskAttempt: Sendable {
 }
 
 extension TaskAttempt {
-  /// The task whose handler is running.
-  @TaskLocal private static var currentTask: TaskID?
-
-  /// Submits a question or a proposal with the running handler's task, unless it has one.
-  ///
-  /// - Parameter isOptional: whether to submit it without the task to a hub before release 0.8.0, which rejects the field.
-  static func addingTask<Request, Result>(
-    to request: Request, at field: WritableKeyPath<Request, TaskID?>, isOptional: Bool,
-    _ submit: (Request) async throws(SwarmError) -> Result
-  ) async throws(SwarmError) -> Result {
-    guard request[keyPath: field] == nil, let currentTask else { return try await submit(request) }
-    var linked = request
-    linked[keyPath: field] = currentTask
-    do { return try await submit(linked) } catch .invalid(field: "/task", _) where isOptional {
-      return try await submit(request)
-    }
-  }
+  /// The task of the running handler, to which its questions and proposals belong.
+  @TaskLocal static var currentTask: TaskID?
 }

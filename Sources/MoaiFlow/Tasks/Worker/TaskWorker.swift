@@ -33,7 +33,6 @@ actor TaskWorker {
   /// Woken when an attempt ends.
   private var waiter = Waiter()
   private let isStopping = Atomic(false)
-  private let combinesClaims = Atomic(true)
 
   init(
     _ tasks: TaskAllocator, capability: String? = nil, concurrency: Int, untilEmpty: Bool, options: WorkerOptions,
@@ -190,7 +189,7 @@ actor TaskWorker {
 
 extension TaskWorker: TaskAttempt.Successor {
   nonisolated var nextClaim: NextClaim? {
-    guard combinesClaims.load(ordering: .relaxed), !isStopping.load(ordering: .relaxed) else { return nil }
+    guard !isStopping.load(ordering: .relaxed) else { return nil }
     return NextClaim(
       count: 1, leaseMilliseconds: options.lease.milliseconds, separatesFiles: true, capability: capability)
   }
@@ -205,6 +204,4 @@ extension TaskWorker: TaskAttempt.Successor {
       }
     }
   }
-
-  nonisolated func stopCombining() { combinesClaims.store(false, ordering: .relaxed) }
 }

@@ -44,7 +44,7 @@ struct SwarmCheck {
     if let place = await HubClient.place(in: folder) {
       let answer = await ofHub(place.url)
       guard place.version != Release.version else { return [answer] }
-      let version = place.version.map { "version \($0)" } ?? "an older version"
+      let version = place.version.map { "version \($0)" } ?? "an unknown version"
       let old = "the hub at \(place.url) runs \(version), but this command is \(Release.version)"
       return [.bad("hub", old, "run 'moai-flow stop'; the next agent starts a new hub"), answer]
     }

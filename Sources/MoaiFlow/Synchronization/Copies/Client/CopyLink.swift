@@ -86,7 +86,7 @@ package actor CopyLink {
 
   func value(of id: ReplicaID) throws(SwarmError) -> StateValue? {
     guard let member = members[id] else { throw .closed }
-    // A program of 0.6.0 that only reads relies on this error to notice that its copy has stopped.
+    // A program that only reads relies on this error to notice that its copy has stopped.
     if let error = member.phase.failure, member.state.value.pending.isEmpty, member.storage == nil,
       !settings.hasTokenFunction
     {

@@ -96,7 +96,7 @@ package struct CopyState: Sendable {
   mutating func beginStore(with initial: StateValue?) {
     stored = StoredEdits()
     value.confirmed = initial
-    value.policy = CopyPolicy(valueBytes: SwarmLimits.maximumValueBytes, acceptsEditRules: true)
+    value.policy = CopyPolicy(valueBytes: SwarmLimits.maximumValueBytes)
     value.show(initial)
   }
 

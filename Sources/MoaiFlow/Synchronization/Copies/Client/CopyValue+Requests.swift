@@ -24,12 +24,11 @@ extension CopyValue {
     var value = fromAbsent ? .none : confirmed
     var crossed = HeldPaths()
     for edit in pending.prefix(count) {
-      let rules = policy.acceptsEditRules ? edit.rules : EditRules()
       let content: CopyEdit.Content
       switch edit.content {
       case _ where sendsPreviews:
         guard let steps = typedPreview(of: edit) else { return edits }
-        content = .patch(.init(steps: steps, rules: rules))
+        content = .patch(.init(steps: steps, rules: edit.rules))
       case .operations(let operations, let base):
         content = .operations(operations, base: base, ageMilliseconds: max(0, time - edit.time))
       case .patch(var steps, _):
@@ -41,7 +40,7 @@ extension CopyValue {
         // A list step shifts the paths of the later edits.
         if !crossed.isEmpty { crossed.insert(steps.filter { $0.index != nil }.map(\.path)) }
         if edit.isContested, steps.count == 1 { steps[0].isContested = true }
-        content = .patch(.init(from: from, steps: steps, followsRejected: edit.followsRejected, rules: rules))
+        content = .patch(.init(from: from, steps: steps, followsRejected: edit.followsRejected, rules: edit.rules))
         value = try? steps.applied(to: start)
       }
       let next = CopyEdit(number: edit.number, content: content)

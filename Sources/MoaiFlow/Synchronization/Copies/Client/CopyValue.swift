@@ -123,7 +123,7 @@ package struct CopyValue: Sendable {
   {
     let old = shown()
     guard new != old ?? [:] else { return }
-    if policy.acceptsEditRules { policy.addTexts(of: rules) }
+    policy.addTexts(of: rules)
     var steps = exact.map { [$0] } ?? DocumentPatch.textSteps(from: old, to: new, isTyped: policy.isTyped)
     for step in steps {
       try step.new?.checkAsDocument(field: "/value", below: min(step.path.segments.count, ValueLimits.default.depth))

@@ -11,8 +11,6 @@ package struct CopyPolicy: Sendable, Hashable {
   var valueBytes = SwarmLimits.releasedValueBytes
   /// The first item that matches a path decides.
   var texts: [Text] = []
-  /// Whether an edit may carry ``EditRules``. A hub of 0.6.0 refuses them.
-  var acceptsEditRules = false
 
   /// Adds the texts that an edit's rules name, after those of the key's policy.
   mutating func addTexts(of rules: EditRules) {
@@ -31,7 +29,6 @@ package struct CopyPolicy: Sendable, Hashable {
 
 extension CopyPolicy {
   init(of key: StateKey, in settings: SwarmSettings) {
-    acceptsEditRules = true
     valueBytes = settings.limits.valueBytes
     texts = settings.policy(for: key)?.merge.typedPaths.map(Text.init) ?? []
   }
@@ -40,8 +37,11 @@ extension CopyPolicy {
     Text(path: $0, isTyped: $1)
   }
 
+  /// Clients send an edit's ``EditRules`` only if the policy has this mark.
+  private var acceptsEditRules: Bool { true }
+
   static let form = JSONRecord<CopyPolicy>(
-    .field("value_bytes", \.valueBytes, .count), .field("texts", \.texts, .list(textForm.form))
-  ) { CopyPolicy(valueBytes: $0, texts: $1) }
-  .adding(\.acceptsEditRules) { .mark("edit_rules", $0) }
+    .field("value_bytes", \.valueBytes, .count), .field("texts", \.texts, .list(textForm.form)),
+    .mark("edit_rules", \.acceptsEditRules)
+  ) { valueBytes, texts, _ in CopyPolicy(valueBytes: valueBytes, texts: texts) }
 }

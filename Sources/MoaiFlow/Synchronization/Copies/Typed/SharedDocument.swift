@@ -212,12 +212,7 @@ extension StateSynchronizer {
     let created = try coder.creating(initial).edit.value
     if store == nil, try await read(key) == nil { try await createUnlessPresent(key, created) }
     let untyped: SynchronizedCopy<StateValue> = try await openCopy(of: key, type: nil, store: store, initial: created)
-    let cell = untyped.cell
-    guard cell.withState({ $0.value.policy.acceptsEditRules }) else {
-      throw .invalid(
-        field: "/hub", "this hub is too old to apply a type's merge rules; upgrade it, or use copy(of:)")
-    }
-    do { return try SharedDocument(untyped, cell, coder) } catch {
+    do { return try SharedDocument(untyped, untyped.cell, coder) } catch {
       throw error.advising("If the stored value is wrong, open it with copy(of:), and assign a new one.")
     }
   }
