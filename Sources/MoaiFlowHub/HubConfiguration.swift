@@ -54,7 +54,7 @@ public struct HubConfiguration: Sendable {
   package var time = HubTime.system
   /// Where history indexes are kept, for a store that has no place for them.
   package var historyIndexes: (any HistoryIndexStore)?
-  /// How long after the hub's start a full sync may wait for sessions and released copies to reconnect.
+  /// How long after the hub's start a full sync may wait for sessions to reconnect.
   package var reconnectionTime = Duration.zero
   /// The runner's transcripts, for the dashboard.
   package var runs: (any RunArchive)?

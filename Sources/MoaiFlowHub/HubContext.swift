@@ -99,12 +99,12 @@ final class HubContext: Sendable {
     ready.store(true, ordering: .releasing)
   }
 
-  /// Right after the hub's start, waits while a full sync may miss clients that the journal does not know.
-  func waitForReleasedClients(
-    of key: StateKey, in swarm: Swarm, quorum: Int?, upTo timeout: Duration
+  /// Right after the hub's start, waits for the sessions that a full sync's quorum needs. The journal does not know them.
+  func waitForSessions(
+    reaching quorum: Int, for key: StateKey, in swarm: Swarm, upTo timeout: Duration
   ) async throws(SwarmError) {
     let deadline = min(readyAt.withLock { $0 } + configuration.reconnectionTime, .now + timeout)
-    while deadline > .now, await swarm.mayMissReleasedClients(of: key, quorum: quorum) {
+    while deadline > .now, await swarm.knownAgentCount(for: key) < quorum {
       do { try await Task.sleep(for: .milliseconds(50)) } catch { throw .cancelled }
     }
   }

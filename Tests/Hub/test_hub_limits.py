@@ -44,9 +44,8 @@ class HubLimits(unittest.TestCase):
             connection.sendall(HEAD % length + b"{")
             self.assertEqual(connection.recv(12), b"HTTP/1.1 413")
 
-    def test_a_released_swift_client_reads_and_keeps_a_large_limit(self):
+    def test_a_client_without_optional_headers_reads_and_keeps_the_size_limit(self):
         def settings(method, body=b""):
-            """That client sends no headers of its own."""
             connection = self.connect()
             head = f"{method} /v1/swarms/default HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: {len(body)}\r\n\r\n"
             connection.sendall(head.encode() + body)
@@ -55,7 +54,7 @@ class HubLimits(unittest.TestCase):
             return json.load(response)
 
         limits = settings("GET")["limits"]
-        self.assertEqual(limits["value_bytes"], 512 << 10)
+        self.assertEqual(limits["value_bytes"], 8 << 20)
         settings("PUT", json.dumps({"limits": limits}).encode())
         self.ann.state.set("large", "x" * 600_000)
 

@@ -20,7 +20,6 @@ pytestmark = pytest.mark.essential
 ACME = "/v1/swarms/acme"
 STREAMS = [
     "changes", "agents/kim/presence", "agents/kim/events", "copies/events?version=2&stream=00000000000000aa",
-    "state/plan/events",
 ]
 PING = {"jsonrpc": "2.0", "id": 1, "method": "ping"}
 

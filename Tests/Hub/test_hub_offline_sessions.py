@@ -6,14 +6,11 @@ import moaiflow
 import pytest
 from offline_sessions import play
 from real_hub import RealHub
-from releases import import_python_client
 from test_hub_protected_data import run
 
 
 @pytest.mark.parametrize("is_trimmed", [False, True])
-@pytest.mark.parametrize("release", [None, "de6dcbf1"])
-def test_sessions_store_nothing_wrong_after_a_crash(tmp_path, release, is_trimmed):
-    client = import_python_client(release) if release else moaiflow
+def test_sessions_store_nothing_wrong_after_a_crash(tmp_path, is_trimmed):
     with contextlib.closing(RealHub()) as hub:
 
         def crash():
@@ -22,6 +19,6 @@ def test_sessions_store_nothing_wrong_after_a_crash(tmp_path, release, is_trimme
             hub.kill()
             hub.start()
 
-        play(client, tmp_path, [hub], range(20 * is_trimmed, 20 * is_trimmed + 20), crash, is_trimmed)
+        play(moaiflow, tmp_path, [hub], range(20 * is_trimmed, 20 * is_trimmed + 20), crash, is_trimmed)
         hub.kill()
         run("check", "--data", hub.data)

@@ -82,8 +82,7 @@ extension RevisionReference {
 /// Where a pass over the changes goes on (rule §5.3): it remembers the `since` of the whole pass, because deltas are
 /// against that.
 public struct PageToken: Sendable, Hashable {
-  /// The swarm's. Within an entry there is a mark in it, because released clients read five parts and no more; a hub that
-  /// knows no marks takes it for another epoch, and begins the pass anew.
+  /// The swarm's epoch. Within an entry it includes a mark, so that every token has five parts.
   private let epoch: Epoch
   /// Where the pass began: what the receiver has.
   let since: Revision

@@ -184,7 +184,7 @@ final class AccessControl: Sendable {
     switch (caller, contents.withLock { $0.tokens }) {
     case (.anybody, .notNeeded), (.bearer, .notNeeded): .continues
     case (.anybody, .needed), (.stranger, _): .ends(.revoked)
-    // Released programs expect `revoked` when a stored token expires.
+    // A stored token that expires also counts as revoked.
     case (.bearer(let token), .needed(let tokens)):
       tokens[token.id] != nil && token.isValid(at: now) ? .continues : .ends(.revoked)
     case (.signed(let login), _) where !login.rights.isValid(at: now): .ends(.expired)

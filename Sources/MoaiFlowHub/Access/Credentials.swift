@@ -80,7 +80,6 @@ extension Credentials {
   func bytes(style: JSONWriter.Style) -> [UInt8] {
     var fields = WireFields()
     fields.add("tokens", .array(tokens.map(\.stored)))
-    // Releases before 0.7.0 reject this field.
     if !issuers.isEmpty { fields.add("issuers", .array(issuers.map(\.json))) }
     return JSONWriter.bytes(fields.json, style: style) + [UInt8(ascii: "\n")]
   }

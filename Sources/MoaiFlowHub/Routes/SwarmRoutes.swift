@@ -44,7 +44,7 @@ extension Route {
       let name = try request.swarmInPath()
       let author = try request.authorOrOperator()
       // Settings that cannot be read make no swarm.
-      let settings = try request.body.readableBytes > 0 ? request.settings() : nil
+      let settings = try request.body.readableBytes > 0 ? SwarmSettings(json: request.json()) : nil
       let id = try request.commandID(of: author.agent)
       let key = try request.idempotencyKey()
       var attempts = 0
@@ -53,15 +53,15 @@ extension Route {
         do {
           return try await hub.swarms.obtain(name, key: key) { swarm, isNew in
             let status: HTTPResponse.Status = isNew ? .created : .ok
-            guard let settings else { return .json(try await swarm.description(at: hub, for: request), status: status) }
+            guard let settings else { return .json(try await swarm.description(at: hub), status: status) }
             let body = Request.Body.settings(hub.swarms.loader.bounded(settings))
             let aftermath = try await swarm.performAndLook(
               Request(author: author.agent, via: author.via, id: id, form: request.form, body: body))
             _ = try aftermath.outcome.applied()
             guard case .status(let reading)? = aftermath.answers?.first,
               case .settings(let written, _)? = aftermath.answers?.last
-            else { return .json(try await swarm.description(at: hub, for: request), status: status) }
-            return .json(reading.json(settings: request.readable(written)), status: status)
+            else { return .json(try await swarm.description(at: hub), status: status) }
+            return .json(reading.json(settings: written), status: status)
           }
         } catch SwarmError.closed where attempts < 3 {
           // Another hub deleted it meanwhile; it is made anew.
@@ -87,7 +87,7 @@ extension Route {
       request, hub in
       let swarm = try await hub.swarm(of: request)
       guard case .status = try await hub.answer(.status, of: swarm, to: request) else { throw Problem.mismatch }
-      return .json(try await swarm.description(at: hub, for: request))
+      return .json(try await swarm.description(at: hub))
     },
     Route(
       .delete, swarm, "Delete a swarm with all its history, and list or revoke the stored tokens that name it",
@@ -115,9 +115,9 @@ extension Route {
 
 extension Swarm {
   /// With the places of all hubs, where others serve the swarm, too.
-  fileprivate func description(at hub: HubContext, for request: HubRequest) async throws -> StateValue {
+  fileprivate func description(at hub: HubContext) async throws -> StateValue {
     let status = try await status()
-    let description = try await status.json(settings: request.readable(settings().settings))
+    let description = try await status.json(settings: settings().settings)
     let others = otherHubs
     guard !others.isEmpty, case .object(let fields) = description else { return description }
     let own = HubProgress(id: hub.id, name: hub.name, revision: status.revision)

@@ -11,13 +11,6 @@ extension Route {
       try await AgentStream.open(for: request, hub)
     },
     Route(
-      .get, "\(swarm)/state/{state_key}/events", "Stream the events for one copy of a client up to 0.4.0",
-      needs: .write,
-      query: ["agent_id"], answers: ResponseSchema(types: ["text/event-stream"])
-    ) { request, hub in
-      try await ReleasedCopyStream.open(for: request, hub)
-    },
-    Route(
       .post, "\(swarm)/state/{state_key}/sync", "Request every connected agent's copy of a key",
       needs: .write,
       takes: [
@@ -33,7 +26,7 @@ extension Route {
       let choice = try body.choice("strategy", of: ProposalSpecification.Fallback.self)
       let strategy = choice.flatMap { ResolutionStrategy(name: $0.rawValue) }
       let swarm = try await hub.swarm(of: request)
-      try await hub.waitForReleasedClients(of: key, in: swarm, quorum: quorum, upTo: timeout)
+      if let quorum { try await hub.waitForSessions(reaching: quorum, for: key, in: swarm, upTo: timeout) }
       let id = try request.commandID(of: .operator) ?? hub.newCommandID()
       let report =
         try body.flag("all")

@@ -7,7 +7,6 @@ import ServiceLifecycle
 /// The events of all synchronized copies that one client has in a swarm.
 struct CopyStream: Sendable {
   private let id: CopyStreamID
-  private let version: CopyProtocolVersion
   private let heartbeat: Duration?
   private let swarm: Swarm
   private let request: HubRequest
@@ -16,21 +15,21 @@ struct CopyStream: Sendable {
   static func open(for request: HubRequest, _ hub: HubContext) async throws -> HubResponse {
     let id = try ReplicaID(digits: request.query["stream"] ?? "", field: "/stream").rawValue
     let heartbeat = try request.query.integer("heartbeat_ms", in: 100...60_000)
-    let version = try request.query.integer("version", in: 1...2).flatMap(CopyProtocolVersion.init) ?? .wholeLines
+    // A client of another version would misread the steps of texts.
+    guard request.query["version"] == "2" else { throw Problem.invalid("/version", "must be 2") }
     guard request.takesEventStream else {
       throw Problem(.notAcceptable, "not_acceptable", "this is a stream; send Accept: text/event-stream")
     }
     let stream = CopyStream(
-      id: id, version: version, heartbeat: heartbeat.map { .milliseconds($0) }, swarm: try await hub.swarm(of: request),
-      request: request,
-      hub: hub)
+      id: id, heartbeat: heartbeat.map { .milliseconds($0) }, swarm: try await hub.swarm(of: request),
+      request: request, hub: hub)
     return HubResponse(body: .stream(ResponseBody { writer in try await stream.write(to: &writer) }))
   }
 
   private func write(to writer: inout any ResponseBodyWriter) async throws {
     try await writer.write(ServerSentEvent.preamble)
     var end = hub.streams.isEnding ? StreamEnd.shutdown : .overflow
-    if let feed = try? await swarm.connectCopies(on: id, version: version) {
+    if let feed = try? await swarm.connectCopies(on: id) {
       let result: Result<StreamEnd, any Error>
       do { result = .success(try await serve(feed, &writer)) } catch { result = .failure(error) }
       await feed.close(isGone: !hub.streams.isEnding)

@@ -14,8 +14,8 @@ enum StreamEnd: String, Sendable {
   case replaced
   case deleted
 
-  /// `{reason, replaced?}`. Released clients come back after a reason that they do not know, and two sessions of one agent would end each
-  /// other for ever, so that one is told as `revoked`, after which they stop.
+  /// `{reason, replaced?}`. A replaced session gets the reason `revoked`, after which a client does not reconnect.
+  /// Otherwise two sessions of one agent would end each other forever.
   var json: StateValue {
     self == .replaced ? ["reason": "revoked", "replaced": true] : ["reason": StateValue(rawValue)]
   }

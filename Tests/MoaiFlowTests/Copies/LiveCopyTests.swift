@@ -16,16 +16,13 @@ import Testing
   func appendCost() async throws {
     var doc = try await DocumentBench(["text": StateValue("title\n" + Self.line)])
     let ann = try await ScriptedCopy("ann", in: doc.swarm)
-    let old = try await ScriptedCopy("old", version: .wholeLines, in: doc.swarm)
     try await doc.ben.edit("doc", [.append("🐝", to: "/text")])
     try await ann.receive()
-    try await old.receive()
     #expect(try await doc.bench.entries().last?.payload.count ?? .max < 200)
     #expect(ann.updates.last?.patch.map(\.new) == ["🐝"])
     let whole = DocumentChange(
       path: DocumentPath(segments: ["text"]), index: nil, line: 2, old: StateValue(Self.line),
       new: StateValue(Self.line + "🐝"))
-    #expect(old.updates.last?.patch == [whole])
     try await doc.restart()
     #expect(try await doc.ann.history(of: "doc").changes.first?.patch == [whole])
     #expect(try await doc.ann.authors(of: "doc", at: "/text").map(\.agent.description) == ["setup", "ben"])

@@ -8,7 +8,6 @@ import Testing
 final class ScriptedCopy {
   let agent: AgentID
   var state: CopyState
-  private let version: CopyProtocolVersion
   private(set) var swarm: Swarm
   private(set) var stream: CopyStreamID = 0
   private var feed: CopyFeed?
@@ -19,11 +18,7 @@ final class ScriptedCopy {
   private(set) var updates: [CopyUpdate] = []
 
   /// - Parameter type: nil for a document.
-  init(
-    _ agent: String, of key: String = "doc", as type: CRDTType? = nil, version: CopyProtocolVersion = .textSteps,
-    in swarm: Swarm
-  ) async throws {
-    self.version = version
+  init(_ agent: String, of key: String = "doc", as type: CRDTType? = nil, in swarm: Swarm) async throws {
     self.agent = try AgentID(agent)
     self.swarm = swarm
     state = CopyState(id: ReplicaID(.random(in: 1 << 32 ... .max)), key: try StateKey(key), type: type)
@@ -38,7 +33,7 @@ final class ScriptedCopy {
   func connect(to swarm: Swarm) async throws {
     self.swarm = swarm
     stream = .random(in: .min ... .max)
-    feed = try await swarm.connectCopies(on: stream, version: version)
+    feed = try await swarm.connectCopies(on: stream)
     state.disconnect()
     try await swarm.run(.openCopies([state.opening], on: stream, by: agent, via: nil, isInProcess: false))
     try await receive()

@@ -181,10 +181,10 @@ import Testing
     #expect(copies.allSatisfy { $0.rejection == nil && $0.value?["text"]?.stringValue == result })
   }
 
-  @Test("§3.13 copies agree after random edits, beside a client that gets whole lines", arguments: sample(0..<24))
+  @Test("§3.13 copies agree after random edits", arguments: sample(0..<24))
   func randomEdits(seed: Int) async throws {
     var random = SplitMix64(seed: UInt64(seed))
-    let copies = [ann, ben, try await ScriptedCopy("old", version: .wholeLines, in: doc.swarm)]
+    let copies = [ann, ben, try await ScriptedCopy("dan", in: doc.swarm)]
     var isInFlight = [false, false, false]
     let keys = ["a", "é", "🐝", " ", "\n", "e\u{301}", ""]
     for _ in 0..<120 {
@@ -209,6 +209,5 @@ import Testing
     for copy in copies + copies { try await copy.flush() }
     let stored = try await doc.value
     #expect(copies.allSatisfy { $0.value == stored })
-    #expect(copies[2].updates.allSatisfy { $0.policy == nil && $0.patch.allSatisfy { $0.offset == nil } })
   }
 }

@@ -396,9 +396,9 @@ struct SharedJournalTests {
     {
       let bytes = message.encoded()
       #expect(try GossipMessage(decoding: bytes) == message)
-      // Without what hubs of earlier versions do not name it is a message, too.
-      let older = [GossipMessage.sync(.result(key, nil)), .sync(.result(key, 9))].map { $0.encoded() }
-      for count in 0..<bytes.count where !older.contains(Array(bytes.prefix(count))) {
+      // A result without its optional parts is a message, too.
+      let shorter = [GossipMessage.sync(.result(key, nil)), .sync(.result(key, 9))].map { $0.encoded() }
+      for count in 0..<bytes.count where !shorter.contains(Array(bytes.prefix(count))) {
         #expect(throws: DecodingFailure.self) { try GossipMessage(decoding: Array(bytes.prefix(count))) }
       }
       #expect(throws: DecodingFailure.self) { try GossipMessage(decoding: [2] + bytes.dropFirst()) }

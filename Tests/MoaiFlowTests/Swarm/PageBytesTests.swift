@@ -65,7 +65,7 @@ import Testing
     }
   }
 
-  @Test("§5.3 a token from within an entry has the five parts that released clients read, and belongs to one epoch")
+  @Test("§5.3 a token from within an entry has five parts like any other, and belongs to one epoch")
   func tokensWithMarks() throws {
     let (epoch, other) = (Epoch(0xABC), Epoch(0xDEF << 40))
     for mark in [0, 9, UInt32.max] {

@@ -84,7 +84,7 @@ extension Swarm {
     let servesAlone = !isShared && !journal.isReadOnly
     return step { machine in
       machine.core.copies.copies(of: key).compactMap { copy in
-        guard let record = machine.core.copies[copy], !record.isOfReleasedClient else { return nil }
+        guard let record = machine.core.copies[copy], !record.isPlaceholder else { return nil }
         var absence = record.absentSince.map { machine.now - $0 }
         if servesAlone, !machine.copyFeeds.isAttached(copy) {
           if record.isInProcess { return nil }
@@ -96,6 +96,12 @@ extension Swarm {
           ? KnownCopy(id: copy, agent: record.owner, isPresent: absence == nil) : nil
       }
     }
+  }
+
+  /// How many agents have a session here or a copy of the key, and so can count towards a quorum.
+  package func knownAgentCount(for key: StateKey) async -> Int {
+    let records = machine.core.copies.copies(of: key).compactMap { machine.core.copies[$0] }
+    return Set(await coordinator.agents()).union(records.filter { !$0.isPlaceholder }.map(\.owner)).count
   }
 
   /// Asks copies to confirm, and returns those that are still open and have not confirmed when the round ends.

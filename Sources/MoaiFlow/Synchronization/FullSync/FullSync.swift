@@ -38,7 +38,7 @@ struct FullSync: Sendable {
   func run(_ key: StateKey, timeout: Duration, quorum: Int?) async throws(SwarmError) -> SyncReport {
     if let quorum, quorum < 0 { throw .invalid(field: "/quorum", "must be 0 or more, not \(quorum)") }
     let request = SyncRequest(id: id, key: key, timeout: timeout)
-    // A sync with `all` always has a quorum of its own. Released Swift clients send nothing else to tell it apart.
+    // A sync with `all` always has a quorum of its own.
     let copies = try await CopySync(of: key, in: swarm, skipsGone: quorum == nil, timeout: timeout, clock: clock)
     let outcome = SyncOutcome()
     var roll = SyncRoll(copies: copies, quorum: quorum)
@@ -66,7 +66,7 @@ struct FullSync: Sendable {
     await outcome.settle(succeeded: hasResult)
     if hasResult {
       _ = await coordinator.broadcast(.stateUpdate(key, merged.reading), excluding: merged.unwritten)
-      duration += await measure { await deliver(merged.revision, for: request, to: &roll) }
+      duration += await measure { roll.copies = await roll.copies.delivering(merged.revision) }
     }
     let lost = hasResult ? await roll.copies.losses(upTo: merged.revision, for: id) : []
     let report = SyncReport(
@@ -79,11 +79,10 @@ struct FullSync: Sendable {
     return report
   }
 
-  /// Asks the agents' sessions, and the copies of released clients.
+  /// Asks the sessions of the agents that have no connected copy.
   private func gather(_ request: SyncRequest, besides copies: CopySync, _ outcome: SyncOutcome) async -> GatheredAnswers
   {
-    let released = await here?.releasedCopies(of: request.key, heldBy: Array(copies.agents)).map(\.agent) ?? []
-    let replaced = copies.presentAgents.subtracting(released)
+    let replaced = copies.presentAgents
     let agents = await coordinator.agents().filter { !replaced.contains($0) }
     guard !agents.isEmpty else { return GatheredAnswers(answers: [], missing: [:]) }
     let gathered = await ask(request, to: agents) { agent, reply in
@@ -96,16 +95,8 @@ struct FullSync: Sendable {
     let answers = gathered.answers.filter { silent.remove($0.agent) != nil }
     let reasons = Dictionary(uniqueKeysWithValues: silent.map { ($0, gathered.missing[$0] ?? .deadline) })
     // An agent that disconnected before it could be asked does not count.
-    let missing = reasons.filter { $1 != .hasNoCopy && $1 != .unreachable(.unknownAgent($0)) }
+    let missing = reasons.filter { $1 != .unreachable(.unknownAgent($0)) }
     return GatheredAnswers(answers: answers, missing: missing)
-  }
-
-  /// Waits until the copies have confirmed the result.
-  private func deliver(_ result: Revision, for request: SyncRequest, to roll: inout SyncRoll) async {
-    async let delivered = { [copies = roll.copies] in await copies.delivering(result) }()
-    let released = await here?.releasedCopies(of: request.key, heldBy: roll.responders) ?? []
-    roll.noteMissing(await ReleasedCopySession.deliver(request, to: released))
-    roll.copies = await delivered
   }
 
   /// - Parameter late: a coordinator of somebody else's only hears of it whether an answer was of any use.
@@ -150,7 +141,7 @@ struct FullSync: Sendable {
         if case .state(let response) = answer.reply { SyncAnswer(agent: answer.agent, response: response) } else { nil }
       }
       if roll.hasQuorum {
-        if !roll.copies.isEmpty || gathered.answers.contains(where: { $0.reply.position != nil }) {
+        if !roll.copies.isEmpty || gathered.answers.contains(where: { $0.reply.hasOnlyCursor }) {
           try await catchUp()
         }
         for written in try await first.merge(responses) { merged.add(written) }
@@ -338,4 +329,14 @@ private actor SyncOutcome {
 
 extension AgentID {
   var stableHash: UInt64 { Array(name.string.utf8).stableHash }
+}
+
+extension AgentReply {
+  /// Whether an agent without unsent edits reports how far it has read.
+  fileprivate var hasOnlyCursor: Bool {
+    guard case .state(let response) = self, response.content == .nothing, case .cursor? = response.base else {
+      return false
+    }
+    return true
+  }
 }

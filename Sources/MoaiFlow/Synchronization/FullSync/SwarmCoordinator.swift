@@ -58,7 +58,6 @@ public actor SwarmCoordinator: Coordinator {
   private let clock: any Clock<Duration>
   let plan: TopologyPlan
   private var sessions: [AgentID: Session] = [:]
-  var releasedCopies: [AgentID: [ReleasedCopySession]] = [:]
   private nonisolated let owner = Mutex(WeakReference<Swarm>())
   /// Requests that are not answered yet.
   private var gatherings: [Int: Gathering] = [:]
@@ -213,7 +212,7 @@ public actor SwarmCoordinator: Coordinator {
   }
 
   public func agents() -> [AgentID] {
-    Set(sessions.keys).union(releasedCopies.keys).sorted()
+    sessions.keys.sorted()
   }
 
   public func send(_ message: AgentMessage, to agent: AgentID) throws(CoordinatorError) {
@@ -258,14 +257,6 @@ public actor SwarmCoordinator: Coordinator {
   }
 
   private func deliver(_ delivery: Delivery, to agent: AgentID) throws(CoordinatorError) {
-    if case .stateRequest(let request) = delivery.message, releasedCopies[agent] != nil {
-      // An agent's copies of the key answer in place of its session.
-      let held = releasedCopies(of: request.key, heldBy: [agent])
-      if !held.isEmpty || sessions[agent] == nil {
-        Task { _ = await delivery.answer?(await ReleasedCopySession.exchange(held, for: request)) }
-        return
-      }
-    }
     guard let session = sessions[agent] else { throw .unknownAgent(agent) }
     guard session.deliver(delivery) else { throw .sessionFull(agent, limit: SwarmCoordinator.sessionLimit) }
   }

@@ -13,8 +13,7 @@ enum SyncMessage: Sendable, Hashable {
   case ask(SyncRequest, [AgentID])
   case answer(CommandID, AgentID, Answer)
   /// A full sync has ended: the agents there want to know what the key is, at that revision or later, but for those whose answers could not be
-  /// written. Hubs of earlier versions name neither, and do not read a message that names such agents: what they do not hear is lost, as
-  /// any message may be.
+  /// written.
   case result(StateKey, Revision?, excluding: [AgentID] = [])
   /// What became of an answer that came late: whether it was written.
   case fate(CommandID, AgentID, isWritten: Bool)
@@ -143,7 +142,6 @@ extension SyncMessage.Answer {
       writer.string(reason)
     case .state(let response):
       if let timestamp = response.timestamp {
-        // Hubs up to 0.6.0 cannot read this, and report the agent as missing.
         writer.byte(4)
         writer.timestamp(timestamp)
       }

@@ -24,11 +24,6 @@ struct SyncRoll: Sendable {
     }
   }
 
-  mutating func noteMissing(_ missing: [AgentID: MissingReason]) {
-    answered.removeAll { missing[$0] != nil }
-    silent.merge(missing) { first, _ in first }
-  }
-
   private var sessions: Set<AgentID> { Set(answered).union(silent.keys) }
 
   var asked: Int { sessions.union(copies.agents).count }

@@ -12,13 +12,6 @@ package enum CopyEvent: Sendable {
   case refused([ReplicaID], reason: String)
 }
 
-/// The version of the protocol that a stream uses.
-package enum CopyProtocolVersion: Int, Sendable {
-  /// Texts change by whole lines, as clients of 0.5.0 expect.
-  case wholeLines = 1
-  case textSteps = 2
-}
-
 /// Brings copies of one key to a new position.
 package struct CopyUpdate: Sendable {
   /// One of the entries or changes that an update combines.

@@ -13,7 +13,6 @@ struct CopyFeeds: Sendable {
 
   private struct Stream {
     let mailbox: Mailbox<CopyNews>
-    let version: CopyProtocolVersion
     var copies: [ReplicaID: StateKey] = [:]
     /// The read-only copies, which the journal does not know.
     var watchers: [ReplicaID: StateKey] = [:]
@@ -34,9 +33,9 @@ struct CopyFeeds: Sendable {
   func isConnected(_ stream: CopyStreamID) -> Bool { streams[stream] != nil }
 
   /// Returns false if the ID is taken.
-  mutating func connect(_ stream: CopyStreamID, _ mailbox: Mailbox<CopyNews>, version: CopyProtocolVersion) -> Bool {
+  mutating func connect(_ stream: CopyStreamID, _ mailbox: Mailbox<CopyNews>) -> Bool {
     guard streams[stream] == nil else { return false }
-    streams[stream] = Stream(mailbox: mailbox, version: version)
+    streams[stream] = Stream(mailbox: mailbox)
     return true
   }
 
@@ -75,13 +74,12 @@ struct CopyFeeds: Sendable {
     // A key changes twice if it expires and the same entry writes it again. That is one update.
     var seen: Set<StateKey> = []
     for change in applied.changes where keys[change.key] != nil && seen.insert(change.key).inserted {
-      let deltas = advance(by: applied.changes, of: change.key, entry, core)
+      let delta = advance(by: applied.changes, of: change.key, entry, core)
       let last = applied.changes.last { $0.key == change.key } ?? change
       var update = CopyUpdate(copies: [], cursor: cursor, agent: last.agent)
       update.combined = entry.guesses(about: change.key)
       if case .value = last.content { update.type = last.type }
       for (stream, copies) in keys[change.key]?.copies.sorted(by: { $0.key < $1.key }) ?? [] {
-        let delta = streams[stream].flatMap { deltas[$0.version] }
         let own = outcomes.isEmpty ? [] : copies.filter { outcomes.contains($0) && streamOfCopy[$0] == stream }
         update.copies = own.isEmpty ? copies : copies.filter { !own.contains($0) }
         if !update.copies.isEmpty { put(.update(update, delta), in: stream) }
@@ -109,8 +107,7 @@ struct CopyFeeds: Sendable {
     for (key, watched) in keys.sorted(by: { $0.key < $1.key }) {
       var update = CopyUpdate(copies: [], cursor: cursor)
       update.policy = CopyPolicy(of: key, in: settings)
-      for (stream, copies) in watched.copies.sorted(by: { $0.key < $1.key })
-      where streams[stream]?.version == .textSteps {
+      for (stream, copies) in watched.copies.sorted(by: { $0.key < $1.key }) {
         update.copies = copies
         put(.update(update, nil), in: stream)
       }
@@ -127,7 +124,7 @@ struct CopyFeeds: Sendable {
     let known = opening.cursor.flatMap { $0.epoch == core.epoch && $0.revision < core.revision ? $0.revision : nil }
     // After a restore, the copy has already heard of the losses that the backup had.
     let heard = known ?? core.pastEpochs.last?.last ?? 0
-    var update = openingUpdate(of: opening, on: record.stream, snapshot, core).with(
+    var update = openingUpdate(of: opening, snapshot, core).with(
       newsOf: opening.copy, since: heard, core)
     // A restored store can have edits from before the last rejection.
     update.rejection = record.rejection
@@ -148,7 +145,7 @@ struct CopyFeeds: Sendable {
     }
     streams[id]?.watchers[opening.copy] = opening.key
     let known = opening.cursor.flatMap { $0.epoch == core.epoch && $0.revision <= core.revision ? $0.revision : nil }
-    follow(opening, on: id, from: known, openingUpdate(of: opening, on: id, snapshot, core), snapshot)
+    follow(opening, on: id, from: known, openingUpdate(of: opening, snapshot, core), snapshot)
   }
 
   /// Opens a collection on a stream of this process.
@@ -165,14 +162,12 @@ struct CopyFeeds: Sendable {
   }
 
   private func openingUpdate(
-    of opening: CopyOpening, on stream: CopyStreamID, _ snapshot: DocumentSnapshot, _ core: borrowing SwarmState
+    of opening: CopyOpening, _ snapshot: DocumentSnapshot, _ core: borrowing SwarmState
   ) -> CopyUpdate {
     var update = CopyUpdate(
       copies: [opening.copy], cursor: Cursor(epoch: core.epoch, revision: core.revision), isOpening: true)
     update.type = snapshot.record?.header.type
-    if streams[stream]?.version == .textSteps {
-      update.policy = CopyPolicy(of: opening.key, in: core.settings.settings)
-    }
+    update.policy = CopyPolicy(of: opening.key, in: core.settings.settings)
     return update
   }
 
@@ -184,15 +179,14 @@ struct CopyFeeds: Sendable {
     if keys[opening.key] == nil { keys[opening.key] = WatchedKey(value: snapshot.record?.view(snapshot.agents)) }
     keys[opening.key]?.copies[stream, default: []].append(opening.copy)
     let missed = MissedChanges(
-      snapshot: snapshot, value: keys[opening.key]?.value, since: opening.wantsWholeValue ? nil : known,
-      form: StepForm(version: streams[stream]?.version ?? .textSteps, rules: snapshot.rules))
+      snapshot: snapshot, value: keys[opening.key]?.value, since: opening.wantsWholeValue ? nil : known)
     put(.opening(update, missed), in: stream)
   }
 
-  /// Moves a watched key's value forward, and returns the patch for each version that its streams use.
+  /// Moves a watched key's value forward, and returns the patch.
   private mutating func advance(
     by changes: [StateChange], of key: StateKey, _ entry: Entry, _ core: borrowing SwarmState
-  ) -> [CopyProtocolVersion: KeyDelta] {
+  ) -> KeyDelta {
     let own = changes.filter { $0.key == key }
     let old = keys[key]?.value
     var new = old
@@ -208,13 +202,7 @@ struct CopyFeeds: Sendable {
     let write = isOneWrite ? entry.writes.first { $0.key == key }?.document : nil
     let rules = core.settings.settings.policy(for: key)?.merge ?? MergeRules()
     let size = core.state.keys.slot(of: key).map { core.state.keys[$0].record.viewSize } ?? 0
-    var deltas: [CopyProtocolVersion: KeyDelta] = [:]
-    for version in Set(keys[key]?.copies.keys.compactMap { streams[$0]?.version } ?? []) {
-      let form = StepForm(version: version, rules: rules)
-      deltas[version] =
-        write.flatMap { KeyDelta($0, on: old, form: form) } ?? KeyDelta(from: old, to: new, bytes: size, form: form)
-    }
-    return deltas
+    return write.flatMap { KeyDelta($0, on: old, rules: rules) } ?? KeyDelta(from: old, to: new, bytes: size, rules: rules)
   }
 
   /// Detaches a copy that the journal no longer has on its stream here.

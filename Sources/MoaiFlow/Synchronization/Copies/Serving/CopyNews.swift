@@ -26,20 +26,6 @@ enum CopyNews: Sendable {
   }
 }
 
-/// The way in which a stream's steps change texts.
-struct StepForm: Sendable {
-  let version: CopyProtocolVersion
-  let rules: MergeRules
-
-  /// Nil if the steps' paths would be too long.
-  func steps(of patch: DocumentPatch, on old: StateValue?) -> [DocumentChange]? {
-    switch version {
-    case .wholeLines: patch.inWholeLines(on: old).allChanges
-    case .textSteps: patch.textSteps(on: old, isTyped: rules.isTyped)
-    }
-  }
-}
-
 /// The patch of one change. The first stream that needs it computes it for all.
 final class KeyDelta: Sendable {
   struct Steps: Sendable {
@@ -68,8 +54,8 @@ final class KeyDelta: Sendable {
   }
 
   /// Nil if the steps' paths would be too long.
-  convenience init?(_ write: PatchWrite, on old: StateValue?, form: StepForm) {
-    guard let steps = form.steps(of: write.patch, on: old) else { return nil }
+  convenience init?(_ write: PatchWrite, on old: StateValue?, rules: MergeRules) {
+    guard let steps = write.patch.textSteps(on: old, isTyped: rules.isTyped) else { return nil }
     let lines = steps.reduce(0) { $0 + ($1.old?.text?.count ?? 0) + ($1.new?.text?.count ?? 0) }
     let bytes = max(write.patch.approximateSize, lines)
     let texts = Set(steps.filter { $0.offset != nil }.map(\.path))
@@ -79,16 +65,16 @@ final class KeyDelta: Sendable {
     }
     let exact: @Sendable () -> Steps = {
       var value = old
-      return Steps(steps, exact: write.exactSteps(advancing: &value, rules: form.rules))
+      return Steps(steps, exact: write.exactSteps(advancing: &value, rules: rules))
     }
     self.init(.deferred(exact), bytes: texts.reduce(bytes) { $0 + (old?[path: $1]?.text?.count ?? 0) })
   }
 
-  convenience init(from old: StateValue?, to new: StateValue?, bytes: Int, form: StepForm) {
+  convenience init(from old: StateValue?, to new: StateValue?, bytes: Int, rules: MergeRules) {
     let compare: @Sendable () -> Steps = {
       let patch = DocumentPatch(from: old, to: new)
-      let steps = form.steps(of: patch, on: old) ?? DocumentPatch.replace(old: old, new: new).changes
-      return Steps(steps, exact: steps.hasReplacedText ? patch.exactSteps(on: old, isTyped: form.rules.isTyped) : nil)
+      let steps = patch.textSteps(on: old, isTyped: rules.isTyped) ?? DocumentPatch.replace(old: old, new: new).changes
+      return Steps(steps, exact: steps.hasReplacedText ? patch.exactSteps(on: old, isTyped: rules.isTyped) : nil)
     }
     self.init(.deferred(compare), bytes: bytes)
   }

@@ -100,7 +100,7 @@ extension CopyRequestHandler {
     stamp.ghosts = dependence.updateIfApplied
     do throws(SwarmError) {
       if case .erased(let refusal) = document { throw .refused(refusal) }
-      guard var written else { throw .invalid(field: "", "an edit cannot remove the key; delete it instead") }
+      guard let written else { throw .invalid(field: "", "an edit cannot remove the key; delete it instead") }
       if !run.firstEdit.from.isEmpty { try seen?.checkAsDocument(field: "") }
       let merge = DocumentMerge(
         prefer: run.firstEdit.overwrites ? .written : nil,
@@ -109,15 +109,6 @@ extension CopyRequestHandler {
         value: seen, isRecreated: document == .recreated, isFromCopy: true, followsRejected: dependence.followsRejected,
         dependencies: dependence.dependencies, run: run.typing, rules: run.firstEdit.rules)
       let supersedes = try await takeOverKeptRun(before: run, &sight)
-      var base = base
-      if run.numbers.lowerBound == record.decided + 1, let before = try await valueBeforeRival(of: sight, at: base),
-        let own = try? run.steps.applied(to: before)
-      {
-        sight.value = before
-        sight.run?.start = .contested
-        written = own
-        base = nil
-      }
       let edit = CopyWrite(
         stamp: stamp, sight: sight, steps: run.steps, result: written, merge: merge, base: base, supersedes: supersedes,
         dependence: dependence, sizeBound: sizeBound)

@@ -4,8 +4,6 @@ import MoaiCRDT
 struct EditRun {
   /// The bytes of text from which a run takes no further edit, which bounds the cost of combining them.
   private static let sizeLimit = 64 << 10
-  /// For how many milliseconds after an edit its author may type without having seen another agent's text.
-  static let rivalWindow: Int64 = 2_000
 
   private(set) var firstEdit: CopyEdit.Patch
   private(set) var numbers: ClosedRange<UInt64>

@@ -9,7 +9,6 @@ struct MissedChanges: Sendable {
   let value: StateValue?
   /// The copy's revision, or nil if it needs the whole value.
   let since: Revision?
-  let form: StepForm
 
   /// Fills in the patch. It is the whole value unless the key's own history gives the copy's value.
   func complete(_ update: inout CopyUpdate, from versions: DocumentVersions) async {
@@ -19,9 +18,9 @@ struct MissedChanges: Sendable {
       update.patch = DocumentPatch.steps(from: .none, to: value)
       return
     }
-    let steps = await KeyDelta(from: old, to: value, bytes: snapshot.size, form: form).steps(in: versions.epoch)
+    let steps = await KeyDelta(from: old, to: value, bytes: snapshot.size, rules: snapshot.rules).steps(in: versions.epoch)
     update.patch = steps.patch
-    guard form.version == .textSteps, steps.patch.contains(where: { $0.old?.text != nil && $0.new?.text != nil }) else {
+    guard steps.patch.contains(where: { $0.old?.text != nil && $0.new?.text != nil }) else {
       return
     }
     let links = try? await versions.links(after: since)
@@ -40,7 +39,7 @@ struct MissedChanges: Sendable {
     var parts: [CopyUpdate.Part] = []
     var value: StateValue? = old
     for link in links {
-      guard let steps = link.write?.exactSteps(advancing: &value, rules: form.rules) else { return nil }
+      guard let steps = link.write?.exactSteps(advancing: &value, rules: snapshot.rules) else { return nil }
       let decided = link.copyEdit?.copy == copy ? link.copyEdit?.number : nil
       if decided == nil, !parts.isEmpty, parts.last?.decided == nil {
         parts[parts.count - 1].patch += steps

@@ -68,12 +68,10 @@ extension Swarm {
   /// The most read-only copies in one message to other hubs.
   private static let forwardedCopies = 50
 
-  package func connectCopies(on stream: CopyStreamID, version: CopyProtocolVersion = .textSteps) throws(SwarmError)
-    -> CopyFeed
-  {
+  package func connectCopies(on stream: CopyStreamID) throws(SwarmError) -> CopyFeed {
     if let stopped = machine.stopped { throw stopped }
     let mailbox = Mailbox<CopyNews>(capacity: CopyNews.capacity)
-    guard stream != 0, step({ $0.copyFeeds.connect(stream, mailbox, version: version) }) else {
+    guard stream != 0, step({ $0.copyFeeds.connect(stream, mailbox) }) else {
       throw .invalid(field: "/stream", "is in use; use a new random ID for each connection")
     }
     return CopyFeed(id: stream, swarm: self, news: mailbox)
