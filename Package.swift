@@ -140,7 +140,7 @@ let package = Package(
         .logging,
       ],
       swiftSettings: features),
-    // What `moai-flow bench` and `moai-flow crash` hand over to.
+    // The benchmarks and the crash test.
     .executableTarget(
       name: "moai-flow-dev",
       dependencies: [

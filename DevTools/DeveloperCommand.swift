@@ -2,7 +2,7 @@ import ArgumentParser
 import Foundation
 import MoaiFlow
 
-/// `moai-flow-dev`: what the developers of MoaiFlow measure and break it with. `moai-flow` passes these commands on to it.
+/// `moai-flow-dev`: what the developers of MoaiFlow measure and break it with.
 @main
 struct DeveloperCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -45,7 +45,7 @@ struct MoaiFlowCommand: AsyncParsableCommand {
         subcommands: [Agents.self, CatchUpCommand.self, WaitCommand.self, TopologyCommand.self]),
       CommandGroup(
         name: "Runner",
-        subcommands: [RunCommand.self, RunsCommand.self, LandCommand.self, RevertCommand.self, AttemptsCommand.self]),
+        subcommands: [RunCommand.self, RunsCommand.self, LandCommand.self, RevertCommand.self]),
       CommandGroup(
         name: "Reservation",
         subcommands: [ReserveCommand.self, ReleaseCommand.self, ReservationsCommand.self, GuardCommand.self]),
@@ -66,8 +66,6 @@ struct MoaiFlowCommand: AsyncParsableCommand {
         subcommands: [
           PruneCommand.self, BackupCommand.self, RestoreCommand.self, Export.self, Import.self, MoveCommand.self,
           Check.self, Skip.self,
-          DeveloperTools.Bench.self, DeveloperTools.BenchHello.self, DeveloperTools.Crash.self,
-          DeveloperTools.ChildWriter.self,
         ]),
     ])
 

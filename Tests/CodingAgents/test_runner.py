@@ -125,7 +125,7 @@ class RunnerScenarios(RunnerSupport):
         expensive.output_tokens = 100_000
         three.respond(expensive)
         self.wait_for("Continue with $1.00 more?")
-        self.assertIn("y = 1", self.machine.moai("attempts", "show", "three"))
+        self.assertIn("y = 1", self.machine.moai("runs", "show", "three"))
         # At most one more call was started, and it was abandoned.
         self.assertLessEqual(three.incoming.qsize(), 1)
         while three.has_request(0):
@@ -190,7 +190,7 @@ class RunnerScenarios(RunnerSupport):
         self.assert_eventually(lambda: "sleep 100" in self.machine.moai("runs", "log", "1"), "the command starts")
         self.runner.child.send_signal(signal.SIGINT)
         self.finish(status=1)
-        saved = json.loads(self.machine.moai("attempts", "--json"))["attempts"][0]["commit"]
+        saved = json.loads(self.machine.moai("runs", "saved", "--json"))["attempts"][0]["commit"]
         self.assertEqual(self.machine.run("git", "diff", "--name-only", "HEAD", saved), "src/a.py")
         self.assertTrue(0 < self.runs()[0]["dollars"] < 0.1, self.runs())
 

@@ -22,7 +22,7 @@ struct BenchTests {
   func cluster() throws { try check("cluster") }
 
   private func check(_ suite: String) throws {
-    var moai = MoaiFlowProcess(try TemporaryFolder())
+    var moai = MoaiFlowProcess(try TemporaryFolder(), program: "moai-flow-dev")
     moai.environment["PATH"] = Self.path
     let answer = try moai("bench", suite, "--tiny", "--json")
     #expect(answer.status == 0, "\(answer.errors)")
@@ -36,7 +36,7 @@ struct BenchTests {
 
   @Test("these are all suites that there are")
   func complete() throws {
-    let help = try MoaiFlowProcess(try TemporaryFolder())("bench", "--help").output
+    let help = try MoaiFlowProcess(try TemporaryFolder(), program: "moai-flow-dev")("bench", "--help").output
     let words = help.replacing(/\s+/) { _ in " " }
     #expect(words.contains("(values: \((Self.suites + ["cluster", "all"]).joined(separator: ", ")))"), "\(help)")
   }

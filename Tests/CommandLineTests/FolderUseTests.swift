@@ -22,7 +22,7 @@ import Testing
     ("agents remove", ["bob"]), ("catch-up", ["--read", "--format", "prompt"]), ("topology show", []),
     ("topology set", ["star"]), ("topology path", ["a", "b"]), ("tasks claim", []), ("tasks renew", [lease]),
     ("tasks complete", [lease]), ("tasks fail", [lease, "--reason", "x"]), ("tasks release", ["--all"]),
-    ("tasks requeue", [task]), ("tasks cancel", [task]), ("tasks list", []), ("tasks show", [task]),
+    ("tasks cancel", [task]), ("tasks list", []), ("tasks show", [task]),
     ("inbox", ["--receive"]), ("send", ["bob", "hello"]), ("propose", ["a plan"]), ("vote", [task, "for"]),
     ("proposals list", []),
     ("proposals show", [task]), ("replicas list", []), ("replicas refused", []),
@@ -56,10 +56,10 @@ import Testing
 
   /// Commands that make a folder, but are tried elsewhere, and those that take none.
   static let others: Set<String> = [
-    "serve", "mcp", "import", "restore", "token create", "demo", "demo-agent", "resolve", "bench", "bench-hello",
-    "crash", "child-writer", "where", "init", "doctor", "hook", "guard", "open", "move", "run", "land",
-    "attempts list", "attempts show", "attempts restore", "attempts prune", "demo run", "stop", "notify", "revert",
-    "runs list", "runs show", "runs log", "runs send", "runs stop", "runs retry", "runs report", "runs saved",
+    "serve", "mcp", "import", "restore", "token create", "demo", "demo-agent", "resolve",
+    "where", "init", "doctor", "hook", "guard", "open", "move", "run", "land",
+    "demo run", "stop", "notify", "revert",
+    "runs list", "runs show", "runs log", "runs send", "runs stop", "runs report", "runs saved",
     "runs restore", "runs prune", "merge", "state edit", "token trust",
   ]
 
@@ -103,8 +103,7 @@ import Testing
   func everyCommandTakesJSON() throws {
     // These print a log, a page for people, a text for models or another protocol.
     let without: Set<String> = [
-      "serve", "mcp", "init", "hook", "guard", "demo", "demo-agent", "bench", "bench-hello", "crash", "child-writer",
-      "demo run",
+      "serve", "mcp", "init", "hook", "guard", "demo", "demo-agent", "demo run",
     ]
     for (command, options) in try commands() where !without.contains(command) && !command.contains("help") {
       #expect(options.contains("json"), "\(command)")

@@ -148,7 +148,7 @@ struct TasksCommandTests {
     #expect(try moai("tasks", "list").lines.first?.contains("\tdead\t") == true)
     try moai("tasks", "claim", "--agent", "w").expectFailure(
       1, "nothing to claim: 1 task is dead: requeue or cancel it")
-    try moai("tasks", "requeue", id, "--agent", "boss").expectSuccess("\(id) is ready\n")
+    #expect(try moai("tasks", "retry", id, "--agent", "boss").output.hasSuffix(" is ready\n"))
     let second = try claim(as: "w")
     try moai("tasks", "release", second, "--agent", "w").expectSuccess("\(id) is ready\n")
     let third = try claim(as: "w")
@@ -308,7 +308,7 @@ struct TasksCommandTests {
     try moai("tasks", "cancel", id, "--agent", "boss").expectSuccess()
     #expect(try wait("60s") == 1)
     try moai("tasks", "show", id).expectSuccess()
-    try moai("tasks", "requeue", id, "--agent", "boss").expectSuccess()
+    try moai("tasks", "retry", id, "--agent", "boss").expectSuccess()
     try moai("tasks", "complete", try claim(as: "w"), "--agent", "w").expectSuccess()
     #expect(try wait("60s") == 0)
   }
@@ -332,7 +332,7 @@ struct TasksCommandTests {
     try moai("state", "incr", "n").expectSuccess()
     let dead = try moai("tasks", "show", id).lines
     #expect(dead.contains("state\tdead") && dead.contains { $0.hasPrefix("deadline\t2020-01-01") }, "\(dead)")
-    try moai("tasks", "requeue", id).expectSuccess("\(id) is ready\n")
+    try moai("tasks", "retry", id).expectSuccess()
     let ready = try moai("tasks", "show", id).lines
     #expect(ready.contains("state\tready") && !ready.contains { $0.hasPrefix("deadline\t") }, "\(ready)")
   }

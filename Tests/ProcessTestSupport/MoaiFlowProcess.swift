@@ -26,8 +26,10 @@ struct MoaiFlowProcess {
   var environment: [String: String] = [:]
   /// Where it runs; nil: where the tests do.
   var workingFolder: String?
+  private let programName: String
 
-  init(_ folder: TemporaryFolder) {
+  init(_ folder: TemporaryFolder, program: String = "moai-flow") {
+    programName = program
     place = folder
     self.folder = folder.path + "/data"
     environment = [
@@ -76,7 +78,7 @@ struct MoaiFlowProcess {
 
   private func prepare(_ arguments: [String], input: [UInt8]) throws -> Process {
     let process = Process()
-    process.executableURL = try MoaiFlowProcess.program()
+    process.executableURL = try MoaiFlowProcess.program(named: programName)
     process.arguments = arguments
     // Those by which a coding agent names its project are another one's than the test's.
     var variables = ProcessInfo.processInfo.environment.filter { name, _ in
@@ -94,14 +96,14 @@ struct MoaiFlowProcess {
   }
 
   /// The program is built into the folder that holds the tests.
-  static func program() throws -> URL {
+  static func program(named name: String = "moai-flow") throws -> URL {
     var candidates = [URL(fileURLWithPath: ProcessInfo.processInfo.arguments[0]).deletingLastPathComponent()]
     candidates += Bundle.allBundles.filter { $0.bundlePath.hasSuffix(".xctest") }
       .map { $0.bundleURL.deletingLastPathComponent() }
     return try #require(
-      candidates.map { $0.appendingPathComponent("moai-flow") }
+      candidates.map { $0.appendingPathComponent(name) }
         .first { FileManager.default.isExecutableFile(atPath: $0.path) },
-      "no moai-flow beside the tests")
+      "no \(name) beside the tests")
   }
 
   /// A program that goes on.

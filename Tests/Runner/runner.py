@@ -141,7 +141,7 @@ class RunnerTest(WorkspaceTest):
         return self.git(self.project, "ls-tree", "-r", "--name-only", commit).splitlines()
 
     def saved(self):
-        return json.loads(self.moai(self.project, "attempts", "list", "--json"))["attempts"]
+        return json.loads(self.moai(self.project, "runs", "saved", "--json"))["attempts"]
 
     def commit_files(self, files):
         for path, text in files.items():

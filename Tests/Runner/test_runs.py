@@ -133,6 +133,6 @@ class Steering(RunnerTest):
         self.assertIn("ana stopped the attempt", self.finish(runner, status=1))
         self.assertEqual(self.task(task)["state"], "dead")
         self.assertIn("prompt", self.files(self.saved()[0]["commit"]))
-        self.moai(self.project, "runs", "retry", "r1", "--hint", "Use the existing parser")
+        self.moai(self.project, "tasks", "retry", task, "--note", "Use the existing parser")
         self.run_tasks(agent)
         self.assertIn("Use the existing parser", self.show("prompt"))

@@ -24,13 +24,13 @@ class SavedWork(RunnerTest):
         (attempt,) = self.saved()
         self.assertEqual((attempt["task_id"], attempt["title"]), (task, "one"))
         self.assertIn("the agent exited with 1", attempt["outcome"])
-        self.assertIn("+draft", self.moai(self.project, "attempts", "show", task))
-        self.moai(self.project, "attempts", "restore", attempt["id"], "--branch", "rescue")
+        self.assertIn("+draft", self.moai(self.project, "runs", "show", attempt["id"]))
+        self.moai(self.project, "runs", "restore", attempt["id"], "--branch", "rescue")
         self.assertEqual(self.files("rescue"), ["a.txt", "new/file"])
-        self.assertEqual(self.attempt(self.project, "moai-flow", "attempts", "prune", "--all").status, 2)
-        self.moai(self.project, "attempts", "prune", "--older-than", "1d", "--yes")
+        self.assertEqual(self.attempt(self.project, "moai-flow", "runs", "prune", "--all").status, 2)
+        self.moai(self.project, "runs", "prune", "--older-than", "1d", "--yes")
         self.assertEqual(len(self.saved()), 1)
-        self.moai(self.project, "attempts", "prune", task, "--yes")
+        self.moai(self.project, "runs", "prune", task, "--yes")
         self.assertEqual(self.saved(), [])
 
     def test_the_next_attempt_sees_the_failure_and_the_saved_work(self):
@@ -71,7 +71,7 @@ break'; echo x > ./-rf; chmod +x b.txt""")
     def test_a_folder_that_is_too_large_for_git_is_kept(self):
         self.add("one")
         self.assertIn("exceed 500 MB", self.run_tasks("truncate -s 600M huge; echo draft > new.txt", status=1))
-        (kept,) = json.loads(self.moai(self.project, "attempts", "list", "--json"))["kept_folders"]
+        (kept,) = json.loads(self.moai(self.project, "runs", "saved", "--json"))["kept_folders"]
         self.assertEqual((self.root / kept / "new.txt").read_text(), "draft\n")
 
     def test_copied_secrets_and_setup_output_are_never_committed(self):

@@ -20,8 +20,8 @@ struct RunsCommand: ParsableCommand {
         moai-flow runs send 12 'Use the existing parser'
       """,
     subcommands: [
-      RunsReport.self, List.self, Show.self, Transcript.self, SendMessage.self, Stop.self, AttemptsCommand.Saved.self,
-      AttemptsCommand.Restore.self, AttemptsCommand.Prune.self, Retry.self,
+      RunsReport.self, List.self, Show.self, Transcript.self, SendMessage.self, Stop.self, SavedWork.Saved.self,
+      SavedWork.Restore.self, SavedWork.Prune.self,
     ],
     defaultSubcommand: List.self)
 
@@ -90,10 +90,7 @@ struct RunsCommand: ParsableCommand {
 
     func run() async throws {
       if argument.run.contains("/"), (try? await argument.find(in: target)) == nil {
-        var saved = try AttemptsCommand.Show.parse(
-          (target.project.map { ["--project", $0] } ?? []) + ["--", argument.run])
-        saved.output = output
-        return try await saved.run()
+        return try SavedWork.show(argument.run, project: target.project, output: output)
       }
       let (record, folder) = try await argument.find(in: target)
       var (diff, offset) = (String?.none, 0)
@@ -220,29 +217,6 @@ struct RunsCommand: ParsableCommand {
         if !output.json { try Terminal.write("Stopping run \(run.number).") }
       }
       if output.json { try output.write(["runs": .array(active.map(\.json))]) }
-    }
-  }
-
-  struct Retry: AsyncParsableCommand {
-    static let configuration = CommandConfiguration(
-      abstract: "Try an attempt's failed task again, with a hint.",
-      discussion: "A runner that is still running takes the task. Otherwise, start 'moai-flow run' again.",
-      shouldDisplay: false)
-
-    @OptionGroup var argument: RunArgument
-    @Option(help: "A hint for the next agent.") var hint: String?
-    @OptionGroup var output: OutputOptions
-    @OptionGroup(title: "Target") var target: TargetOptions
-
-    func run() async throws {
-      let record = try await argument.find(in: target).record
-      guard let task = record.task else {
-        throw Failure(
-          .no, "run \(record.id) drafted a plan, so it has no task to retry; use 'moai-flow run' to draft a new plan")
-      }
-      var retry = try TasksRetry.parse([task])
-      (retry.note, retry.output, retry.target) = (hint, output, target)
-      try await retry.run()
     }
   }
 

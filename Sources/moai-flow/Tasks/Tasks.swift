@@ -22,7 +22,7 @@ struct Tasks: ParsableCommand {
         subcommands: [
           TasksList.self, TasksShow.self, TasksAdd.self, TasksPlan.self, TasksChange.self, TasksNote.self,
           TasksRetry.self,
-          TasksUnassign.self, TasksCancel.self, TasksRequeue.self,
+          TasksUnassign.self, TasksCancel.self,
         ]),
       CommandGroup(
         name: "Worker",

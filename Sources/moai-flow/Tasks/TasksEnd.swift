@@ -156,30 +156,6 @@ extension SwarmTarget {
   }
 }
 
-struct TasksRequeue: SwarmCommand {
-  static let configuration = CommandConfiguration(
-    commandName: "requeue",
-    abstract: "Requeue a dead or cancelled task.",
-    discussion: """
-      The task becomes ready again, and its attempt count is reset. 'moai-flow tasks retry' does the same for \
-      several tasks, or for the tasks that block one.
-
-      Example:
-        moai-flow tasks list --state dead
-        moai-flow tasks requeue 12
-      """, shouldDisplay: false)
-
-  var folderUse: FolderUse { .finds }
-
-  @OptionGroup var argument: TaskArgument
-  @OptionGroup var output: OutputOptions
-  @OptionGroup(title: "Target") var target: TargetOptions
-
-  func run() async throws {
-    try output.write(try await target.step(on: argument.id, TaskCommand.requeue))
-  }
-}
-
 struct TasksCancel: SwarmCommand {
   static let configuration = CommandConfiguration(
     commandName: "cancel",

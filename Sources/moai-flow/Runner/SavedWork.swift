@@ -5,21 +5,8 @@ import MoaiFlow
 import MoaiFlowRunner
 import MoaiFlowWorkspace
 
-/// `moai-flow attempts`: the saved work of attempts that did not land. It is a hidden alias for parts of `runs`.
-struct AttemptsCommand: ParsableCommand {
-  static let configuration = CommandConfiguration(
-    commandName: "attempts",
-    abstract: "List, show, restore and prune work that did not land.",
-    discussion: """
-      'moai-flow run' saves the work of every failed, cancelled and crashed attempt under refs/moai/attempts/ in the \
-      project's repository. It stays there until you prune it.
-
-      Example:
-        moai-flow attempts list
-        moai-flow attempts restore 87ed4784f2c9795d-12/31
-      """,
-    shouldDisplay: false, subcommands: [List.self, Show.self, Restore.self, Prune.self], defaultSubcommand: List.self)
-
+/// The subcommands of `moai-flow runs` for the saved work of attempts that did not land.
+enum SavedWork {
   struct Location: ParsableArguments {
     @Option(help: "A folder in the project (default: the current folder).", completion: .directory)
     var project: String?
@@ -44,8 +31,10 @@ struct AttemptsCommand: ParsableCommand {
     return attempts
   }
 
-  struct List: ParsableCommand {
-    static let configuration = CommandConfiguration(abstract: "List the saved attempts, oldest first.")
+  struct Saved: ParsableCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "List the saved work of attempts that did not land, oldest first.",
+      discussion: "The work stays under refs/moai/attempts/ in the project's repository until you prune it.")
 
     @OptionGroup var output: OutputOptions
     @OptionGroup var location: Location
@@ -68,41 +57,24 @@ struct AttemptsCommand: ParsableCommand {
     }
   }
 
-  struct Saved: ParsableCommand {
-    static let configuration = CommandConfiguration(
-      abstract: "List the saved work of attempts that did not land, oldest first.",
-      discussion: "The work stays under refs/moai/attempts/ in the project's repository until you prune it.")
-
-    @OptionGroup var list: List
-
-    func run() throws { try list.run() }
-  }
-
-  struct Show: AsyncParsableCommand {
-    static let configuration = CommandConfiguration(abstract: "Show how an attempt ended, and its changes.")
-
-    @Argument(help: idHelp) var id: String
-    @OptionGroup var output: OutputOptions
-    @OptionGroup var location: Location
-
-    func run() async throws {
-      let repository = try ProjectRepository(project: location.project)
-      for attempt in try attempts(await expanding(id, location), in: repository).suffix(1) {
-        if output.json { return try output.write(attempt.json) }
-        var lines = FieldLines()
-        lines.add("id", attempt.id)
-        lines.add("task", attempt.title.harmless)
-        lines.add("saved", attempt.timeText)
-        lines.add("outcome", attempt.note.harmless)
-        lines.add("commit", attempt.commit)
-        try lines.write()
-        let diff = try repository.git.output(["diff-tree", "-p", "--stat", "\(attempt.commit)^", attempt.commit])
-        try Terminal.write("")
-        guard Terminal.isInteractive else { return try Terminal.write(diff.bytes) }
-        // Files may contain escape sequences.
-        for line in diff.text.split(separator: "\n", omittingEmptySubsequences: false) {
-          try Terminal.write(line.replacingOccurrences(of: "\t", with: "    ").harmless)
-        }
+  /// Shows how an attempt ended, and its changes.
+  static func show(_ id: String, project: String?, output: OutputOptions) throws {
+    let repository = try ProjectRepository(project: project)
+    for attempt in try attempts(id, in: repository).suffix(1) {
+      if output.json { return try output.write(attempt.json) }
+      var lines = FieldLines()
+      lines.add("id", attempt.id)
+      lines.add("task", attempt.title.harmless)
+      lines.add("saved", attempt.timeText)
+      lines.add("outcome", attempt.note.harmless)
+      lines.add("commit", attempt.commit)
+      try lines.write()
+      let diff = try repository.git.output(["diff-tree", "-p", "--stat", "\(attempt.commit)^", attempt.commit])
+      try Terminal.write("")
+      guard Terminal.isInteractive else { return try Terminal.write(diff.bytes) }
+      // Files may contain escape sequences.
+      for line in diff.text.split(separator: "\n", omittingEmptySubsequences: false) {
+        try Terminal.write(line.replacingOccurrences(of: "\t", with: "    ").harmless)
       }
     }
   }
