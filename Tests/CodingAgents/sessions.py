@@ -99,7 +99,7 @@ class Session(abc.ABC):
 def granted(field: str, result: str) -> str:
     """A field of a reservation or a claimed task. Codex shows the result as JSON inside JSON."""
     match = re.search(rf'"{field}\\?": ?\\?"([\w-]+)', result)
-    if not match or "token" not in result:
+    if not match or "handle" not in result:
         raise AssertionError(f"the tool granted nothing: {result}")
     return match[1]
 

@@ -75,7 +75,7 @@ class EssentialTests(Scenario):
         for client in CLIENTS:
             with self.subTest(client.title):
                 session = self.headless(client)
-                self.assertIn("cursor", session.tool("catch_up"))
+                self.assertIn("handle", session.tool("catch_up"))
                 self.assertEqual(session.finish(timeout=30), 0)
 
     @pytest.mark.slow
@@ -89,6 +89,6 @@ class EssentialTests(Scenario):
         claude.run_headless()
         for session in (claude, self.headless(Codex)):
             with self.subTest(session.title):
-                self.assertIn("cursor", session.tool("catch_up"))
+                self.assertIn("handle", session.tool("catch_up"))
                 self.assertIn("revision", session.tool("state_set", state_key=session.name, value=1))
                 self.assertIn("revision", session.tool("memory_store", namespace="n", key=session.name, value=1))

@@ -15,7 +15,7 @@ class DoctorTests(Scenario):
 
     def test_it_reports_an_untrusted_codex_project(self):
         self.machine.moai("init", "--yes")
-        self.assertNotIn("cursor", self.headless(Codex).tool("catch_up"))
+        self.assertNotIn("handle", self.headless(Codex).tool("catch_up"))
         self.assert_doctor_reports(Codex, "not trusted")
 
     def test_it_reports_codex_hooks_that_are_not_approved(self):
@@ -28,7 +28,7 @@ class DoctorTests(Scenario):
         self.machine.moai("init", "--yes")
         # The default answer in Claude Code's dialog writes this.
         (self.project / ".claude/settings.local.json").write_text('{"disabledMcpjsonServers": ["swarm"]}')
-        self.assertNotIn("cursor", self.headless(Claude).tool("catch_up"))
+        self.assertNotIn("handle", self.headless(Claude).tool("catch_up"))
         self.assert_doctor_reports(Claude, "disabledMcpjsonServers")
 
     def test_it_passes_after_the_dialogs_were_accepted(self):

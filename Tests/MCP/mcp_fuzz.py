@@ -95,7 +95,7 @@ class Fuzzer:
 
     def remember(self, content):
         if isinstance(content, dict):
-            self.seen += [content[name] for name in ("token", "id", "cursor") if isinstance(content.get(name), str)]
+            self.seen += [content[name] for name in ("handle", "id", "cursor") if isinstance(content.get(name), str)]
             content = list(content.values())
         if isinstance(content, list):
             for element in content[:20]:
@@ -104,12 +104,12 @@ class Fuzzer:
 
 
 def texts_match_structured_content(result):
-    """The first block is the result as JSON. A second block holds one text field, which the JSON may omit."""
+    """The first block is the result as JSON. A second block holds one text field, which the JSON omits."""
     first, *texts = (block["text"] for block in result["content"])
     content = json.loads(first)
     structured = result["structuredContent"]
     omitted = [value for name, value in structured.items() if name not in content]
-    return structured | content == structured and omitted in ([], texts)
+    return structured | content == structured and omitted == texts
 
 
 def main():

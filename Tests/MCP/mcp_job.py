@@ -48,7 +48,7 @@ class Agent:
             self.share_out()
         while not self.is_decided() and not self.failures:
             for task in self.call("task_claim", lease_ms=LEASE, wait_ms=200)["tasks"]:
-                self.finish(task["lease"]["token"], task["payload"])
+                self.finish(task["lease"]["handle"], task["payload"])
             self.catch_up()
         self.catch_up()
 
@@ -58,7 +58,7 @@ class Agent:
         while missed["items"]:
             for item in missed["items"]:
                 self.deal_with(item)
-            missed = self.call("catch_up", ack=missed["cursor"])
+            missed = self.call("catch_up", ack=missed["handle"])
 
     def share_out(self):
         known = {task["payload"] for task in self.call("task_list")["tasks"]}
@@ -67,9 +67,9 @@ class Agent:
                 self.call("task_add", payload=number)
 
     def deal_with(self, item):
-        if item["kind"] == "lease" and "token" in item:
+        if item["kind"] == "lease" and "handle" in item:
             self.tally["resumed"] += 1
-            self.finish(item["token"], item["payload"])
+            self.finish(item["handle"], item["payload"])
         elif item["kind"] == "vote_wanted":
             self.call("vote", proposal=item["id"], vote="for")
         elif item["kind"] == "message":

@@ -34,7 +34,7 @@ async function use(transport, name) {
   // The second client sees what the first one has.
   await call("reserve", { names: [name] });
   assert.ok((await call("reservations_list", {})).structuredContent.reservations.length);
-  await call("task_complete", { token: claimed[0].lease.token });
+  await call("task_complete", { token: claimed[0].lease.handle });
   await client.close();
 }
 

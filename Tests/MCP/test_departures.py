@@ -74,7 +74,7 @@ class DepartureTests(ServerTests):
             await self.lost("ann")
             next_one = asyncio.create_task(call(cat, "reserve", names=["port"], wait_ms=50_000))
             await asyncio.sleep(0.2)
-            await call(ben, "release", token=held["token"])
+            await call(ben, "release", token=held["handle"])
             taken, is_error = await next_one
             self.assertFalse(is_error, taken)
             gone.cancel()

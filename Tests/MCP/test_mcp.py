@@ -119,12 +119,12 @@ class MCPTests(ServerTests):
         await refused("state_get", "unknown_key", state_key=key)
         for end in ("task_complete", "task_fail", "task_release"):
             await ok("task_add", payload=end, priority="critical")
-            token = (await ok("task_claim"))["tasks"][0]["lease"]["token"]
+            token = (await ok("task_claim"))["tasks"][0]["lease"]["handle"]
             await ok("task_renew", token=token)
             await ok(end, token=token, **({"reason": "no", "retry": False} if end == "task_fail" else {}))
             if end != "task_complete":
                 await refused("task_complete", "lease_lost", token=token)
-        token = (await ok("task_claim"))["tasks"][0]["lease"]["token"]
+        token = (await ok("task_claim"))["tasks"][0]["lease"]["handle"]
         await ok("task_complete", token=token, result=1, writes=[{"state_key": f"{name}/out", "value": 1}])
         await ok("task_list", state="completed")
         plan = [{"name": "parser", "payload": 1}, {"payload": 2, "depends_on": ["parser"]}]
@@ -140,7 +140,7 @@ class MCPTests(ServerTests):
         await ok("task_cancel", id=dead["id"])
         held = await ok("reserve", files=[f"{name}.swift"])
         self.assertEqual((await ok("reservations_list", file=f"{name}.swift"))["reservations"][0]["agent_id"], name)
-        await ok("release", token=held["token"])
+        await ok("release", token=held["handle"])
         question = await ok("ask", question="Merge?", choices=["yes", "no"])
         self.assertEqual((await ok("questions_list", open=True))["questions"][0]["id"], question["id"])
         await ok("question_withdraw", id=question["id"])
@@ -156,8 +156,8 @@ class MCPTests(ServerTests):
         version = {"state_key": "k", "value": 1, "version": 1, "timestamp": "2026-01-01T00:00:00Z", "agent_id": "a"}
         await ok("resolve_conflict", strategy="lww", state_key="k", versions=[version])
         await ok("agents_list")
-        self.assertIn("decision", (await ok("wait", since=idle["cursor"]))["kinds"])
-        news = await ok("catch_up", ack=missed["cursor"])
+        self.assertIn("decision", (await ok("wait", since=idle["handle"]))["kinds"])
+        news = await ok("catch_up", ack=missed["handle"])
         self.assertIn("decision", [item["kind"] for item in news["items"]])
         self.assertEqual(left, set())
 
@@ -215,7 +215,7 @@ class MCPTests(ServerTests):
                     self.assertEqual([await asyncio.wait_for(told.get(), 60) for _ in range(2)], [(1, 55), (2, 55)])
                     await call(client, "task_add", payload=1)
                     (task,) = json.loads((await waiting).content[0].text)["tasks"]
-                    await call(client, "task_complete", token=task["lease"]["token"])
+                    await call(client, "task_complete", token=task["lease"]["handle"])
 
     async def test_hub_dies(self):
         """who works on a folder notices nothing when its hub is killed: another takes its place"""
@@ -268,7 +268,7 @@ class MCPTests(ServerTests):
                     task = claimed["tasks"][0]
                     ops = [{"op": "increment", "by": 1}]
                     _, is_error = await call(
-                        bob, "task_complete", token=task["lease"]["token"],
+                        bob, "task_complete", token=task["lease"]["handle"],
                         writes=[{"state_key": f"done/{task['payload']}", "ops": ops}],
                         messages=[{"to": "boss", "body": task["payload"]}])
                     self.assertFalse(is_error)

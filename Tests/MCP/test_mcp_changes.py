@@ -79,7 +79,7 @@ def test_a_checked_key_can_be_replaced_or_deleted(agents):
 def test_a_completion_takes_checks_and_returns_bases(agents):
     ann, ben = agents
     ann("task_add", payload="book")
-    token = ann("task_claim")["tasks"][0]["lease"]["token"]
+    token = ann("task_claim")["tasks"][0]["lease"]["handle"]
     stale = ann.booking("1A", "ann")
     ben("state_update", writes=ben.booking("1A", "ben"))
     assert "still yours" in ann.refused("task_complete", token=token, writes=stale)
@@ -160,5 +160,5 @@ def test_a_completion_returns_what_others_have_changed(agents):
     ben("task_add", payload="seat ann")
     (task,) = ann("task_claim")["tasks"]
     write = {"state_key": "seats", "ops": [{"op": "set", "path": "/1A", "value": "ann"}], "base": base}
-    (written,) = ann("task_complete", token=task["lease"]["token"], writes=[write])["keys"]
+    (written,) = ann("task_complete", token=task["lease"]["handle"], writes=[write])["keys"]
     assert written["merged"] and "/1B" in str(written["diff"])

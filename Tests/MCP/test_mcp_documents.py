@@ -93,14 +93,13 @@ def bob(servers, ann):
 # Reading
 
 
-def test_a_text_comes_as_a_block_of_plain_text(ann):
+def test_a_text_comes_once_and_with_a_path_as_plain_text(ann):
     text = '# Notes\n\n"Quoted" and C:\\path\n'
     ann.set(text)
     head, block = ann.texts("state_get", path="")
     assert (block, "value" in json.loads(head), "base" in json.loads(head)) == (text, False, True)
-    # A released program finds the value in the first block.
-    head, block = ann.texts("state_get")
-    assert (json.loads(head)["value"], block) == (text, text)
+    (whole,) = ann.texts("state_get")
+    assert json.loads(whole)["value"] == text
 
 
 def test_a_path_shows_one_part_and_gives_a_base_for_that_part_alone(ann, bob):
@@ -181,7 +180,7 @@ def test_the_revision_of_an_own_merged_write_is_ambiguous_until_the_agent_reads_
     assert merged["value"] == ["x", "b", "a"]
     for _ in range(2):
         problem = ann.set(["x", "a", "c"], base=merged["revision"], fails=True)
-        assert (problem["code"], reasons(problem)) == ("condition_failed", [("", "ambiguous_base")])
+        assert (problem["code"], reasons(problem)) == ("merge_conflict", [("", "ambiguous_base")])
         assert "state_get" in problem["detail"]
     reading = ann.get()
     assert (reading["revision"], reading["value"]) == (merged["revision"], ["x", "b", "a"])
@@ -286,7 +285,7 @@ def test_if_revision_from_an_own_write_is_accepted_if_nothing_is_lost(ann, bob):
 
 def test_a_completion_with_such_an_if_revision_is_refused_and_keeps_its_task(ann, bob):
     write = {"state_key": ann.key, "value": PLAN, "if_revision": write_after_bob(ann, bob)["revision"]}
-    token = ann.call("task_add", payload=1, lease_ms=600_000)["lease"]["token"]
+    token = ann.call("task_add", payload=1, lease_ms=600_000)["lease"]["handle"]
     assert ann.call("task_complete", token=token, writes=[write], fails=True)["code"] == "condition_failed"
     assert ann.value["log"] == BOBS_PLAN["log"]
     assert ann.call("task_complete", token=token, writes=[write])["state"] == "completed"
@@ -324,7 +323,7 @@ def test_a_register_refuses_the_second_of_two_equal_changes_from_a_revision(ann,
     ann.set(first)
     revisions = [agent.get()["revision"] for agent in (ann, bob)]
     ann.set(changed, base=revisions[0])
-    assert bob.set(changed, base=revisions[1], fails=True)["code"] == "condition_failed"
+    assert bob.set(changed, base=revisions[1], fails=True)["code"] == "merge_conflict"
 
 
 def test_a_register_merges_independent_changes_from_a_revision(ann, bob):
@@ -391,7 +390,7 @@ def test_a_write_without_a_base_says_whose_value_it_replaced(ann, bob):
     assert "ann wrote" in bob.set({"mine": 3})["warning"]
 
 
-def test_a_released_operation_with_a_base_does_not_overwrite_an_unseen_change(ann, bob):
+def test_a_map_operation_with_a_base_does_not_overwrite_an_unseen_change(ann, bob):
     ann.set({"config": {"cpu": 1}})
     base = ann.get()["base"]
     bob.update({"op": "set", "path": "/config/disk", "value": 1})
@@ -451,7 +450,7 @@ def test_a_completion_merges_its_writes_and_keeps_the_task_after_a_conflict(ann,
     base = ann.get()["base"]
     bob.update({"op": "set", "path": "/title", "old": "old", "value": "bob"}, append("/log", "bob"))
     bob.call("task_add", payload="write")
-    token = ann.call("task_claim")["tasks"][0]["lease"]["token"]
+    token = ann.call("task_claim")["tasks"][0]["lease"]["handle"]
     journal = {"state_key": f"{ann.key}-journal", "ops": [append("/done", "write")]}
 
     def complete(title, **arguments):

@@ -134,6 +134,24 @@ def test_each_way_of_writing(team):
     bob("memory_retrieve", namespace="notes", key="k")
 
 
+def test_writing_several_keys(team):
+    written = team[0]("state_update", writes=[{"state_key": key, "value": 1} for key in "ab"])
+    assert [result["state_key"] for result in written["keys"]] == ["a", "b"]
+    assert not {"state_key", "version"} & written.keys()
+
+
+def test_a_handle_replaces_its_token_or_cursor(team):
+    ann = team[0]
+    ann("state_set", state_key="doc", value={"a": 1})
+    changes = ann("state_changes", since="0")
+    lease = ann("task_add", payload=1, lease_ms=600_000)["lease"]
+    for result in (changes, lease, ann("wait", wait_ms=1), ann("catch_up")):
+        assert "handle" in result and not {"token", "cursor"} & result.keys()
+    assert {"handle", "token"} & ann("reserve", files=["a"]).keys() == {"handle"}
+    ann("state_update", writes=[{"state_key": "doc", "value": {"a": 2}, "base": changes["handle"]}])
+    assert ann("state_get", state_key="doc", at=changes["handle"])["value"] == {"a": 1}
+
+
 def test_tasks_in_each_state(team):
     ann, bob, _ = team
     ann("task_claim")
@@ -146,15 +164,15 @@ def test_tasks_in_each_state(team):
     bob("task_claim")
     writes = [{"state_key": "doc", "ops": [{"op": "append", "path": "/log", "value": 1}]}]
     messages = [{"to": "bob", "body": LONG}]
-    ann("task_complete", token=held["lease"]["token"], result=LONG, writes=writes, messages=messages)
+    ann("task_complete", token=held["lease"]["handle"], result=LONG, writes=writes, messages=messages)
     for form in ({"after_ms": 0}, {"retry": False}):
         bob("wait", wait_ms=1)
         [task] = bob("task_claim", count=2)["tasks"]
-        bob("task_renew", token=task["lease"]["token"], lease_ms=700_000)
+        bob("task_renew", token=task["lease"]["handle"], lease_ms=700_000)
         bob("catch_up")
-        bob("task_fail", token=task["lease"]["token"], reason="r" * 1_000, **form)
+        bob("task_fail", token=task["lease"]["handle"], reason="r" * 1_000, **form)
     last = ann("task_add", payload=None, lease_ms=600_000, deadline="2100-01-01T00:00:00Z")
-    ann("task_complete", token=last["lease"]["token"], next=True)
+    ann("task_complete", token=last["lease"]["handle"], next=True)
     assigned = ann("task_add", payload=1, assigned_to="bob")["id"]
     ann("task_change", id=assigned, assigned_to="", depends_on=[task["id"]])
     ann("task_plan", tasks=[{"payload": number, "title": "t" * 200} for number in range(20)])
@@ -172,7 +190,7 @@ def test_tasks_in_each_state(team):
 def test_reservations_and_messages(team):
     ann, bob, _ = team
     bob("reservations_list")
-    lease = ann("task_add", payload=1, lease_ms=600_000)["lease"]["token"]
+    lease = ann("task_add", payload=1, lease_ms=600_000)["lease"]["handle"]
     for form in ({"names": ["db"], "shared": True}, {"files": ["a"], "lease": lease}, {"files": ["b"], "wait_ms": 1}):
         ann("reserve", **form)
     for form in ({"file": "a"}, {"limit": 1}):

@@ -76,21 +76,21 @@ class ToolTests(unittest.TestCase):
         task = ann("task_add", payload=long, title="first")["id"]
         ann("task_change", id=task, payload=long + "l")
         ann("task_plan", tasks=[{"payload": number} for number in range(3)])
-        token = ann("task_claim", task=task)["tasks"][0]["lease"]["token"]
+        token = ann("task_claim", task=task)["tasks"][0]["lease"]["handle"]
         ann("task_renew", token=token)
         for agent in (ann, bob):
             for shape in ({}, {"brief": True}, {"task": task}, {"state": "ready"}, {"max_bytes": 4096}):
                 self.assertTrue(agent("task_list", **shape)["tasks"])
             agent("agents_list")
         taken = ann("task_complete", token=token, result=long, writes=writes, next=True)["next"]["tasks"][0]
-        ann("task_release", token=taken["lease"]["token"])
-        ann("task_fail", token=ann("task_claim")["tasks"][0]["lease"]["token"], reason="no")
+        ann("task_release", token=taken["lease"]["handle"])
+        ann("task_fail", token=ann("task_claim")["tasks"][0]["lease"]["handle"], reason="no")
         ann("task_cancel", id=taken["id"])
         ann("task_requeue", id=taken["id"])
         held = ann("reserve", files=[f"src/{number}/" + "x" * 99 for number in range(60)], purpose="all of it")
         self.assertEqual(bob("reservations_list")["reservations"][0]["agent_id"], "ann")
         ann("reservations_list")
-        ann("release", token=held["token"])
+        ann("release", token=held["handle"])
         question = ann("ask", question="Which?", choices=["a"], on_answer={"a": writes})
         ann("questions_list")
         ann("question_withdraw", id=question["id"])
@@ -115,7 +115,7 @@ class ToolTests(unittest.TestCase):
         ann("send_message", to="ann", body=long * 3)
         ann("read_inbox", show="all")
         ann("read_inbox", ack=[ann("read_inbox")["messages"][0]["id"]])
-        ann("catch_up", ack=seen["cursor"])
+        ann("catch_up", ack=seen["handle"])
         self.assertEqual(ann.left, set())
 
     def test_changes(self):
@@ -167,14 +167,14 @@ class ToolTests(unittest.TestCase):
         ann = self.agent("ann")
         made = ann("task_plan", tasks=[{"payload": "p" * 3_000, "name": f"part {number}"} for number in range(100)])
         self.assertEqual(len(made["tasks"]), 100)
-        token = ann("task_claim")["tasks"][0]["lease"]["token"]
+        token = ann("task_claim")["tasks"][0]["lease"]["handle"]
         taken = ann("task_complete", token=token, next=True)["next"]["tasks"][0]
         self.assertEqual((taken["id"], taken["payload"]), (made["tasks"][1]["id"], "p" * 3_000))
         writes = [{"state_key": f"w/{number}", "value": number} for number in range(100)]
-        cut = ann("task_complete", token=taken["lease"]["token"], writes=writes, next=True, max_bytes=4096)
+        cut = ann("task_complete", token=taken["lease"]["handle"], writes=writes, next=True, max_bytes=4096)
         self.assertIn("done", cut["shortened"])
         taken = cut["next"]["tasks"][0]
-        self.assertTrue(taken["lease"]["token"] and len(taken["payload_preview"]) > 1_000)
+        self.assertTrue(taken["lease"]["handle"] and len(taken["payload_preview"]) > 1_000)
         self.assertLessEqual(len(json.dumps(cut, separators=(",", ":"))), 4096)
         cut = ann("task_plan", tasks=[{"payload": number} for number in range(900)])
         self.assertEqual(len(cut["tasks"]) + cut["left_out"], 900)
@@ -205,13 +205,13 @@ class ToolTests(unittest.TestCase):
         """who catches up is told what it has reserved, but for the files of its tasks, and that there is more"""
         ann = self.agent("ann")
         ann("task_add", payload=1, files=["of/the/task"], lease_ms=60_000)
-        small = ann("reserve", files=["src/a.py"])["token"]
+        small = ann("reserve", files=["src/a.py"])["handle"]
         for number in range(30):
             ann("reserve", files=[f"{number}/" + "x" * 200])
         seen = ann("catch_up")
-        self.assertIn((small, ["src/a.py"]), [(one["token"], one["files"]) for one in seen["you_reserved"]])
+        self.assertIn((small, ["src/a.py"]), [(one["handle"], one["files"]) for one in seen["you_reserved"]])
         self.assertEqual(len(seen["you_reserved"]) + seen["more_in_reservations_list"], 31)
-        ann("release", token=seen["you_reserved"][-1]["token"])
+        ann("release", token=seen["you_reserved"][-1]["handle"])
 
     def test_replacing(self):
         """who replaces another agent's value without a base is told so, and not if the value stays"""
@@ -230,7 +230,7 @@ class ToolTests(unittest.TestCase):
         self.assertEqual(ann("state_get", state_key="config")["value"], {"timeout": 5, "retries": 7})
         # The same field, changed by both: that would be lost.
         refusal = bob.refused("state_set", state_key="config", value={"timeout": 9, "retries": 2}, base=seen)
-        self.assertEqual(refusal["code"], "condition_failed")
+        self.assertEqual(refusal["code"], "merge_conflict")
         # However it is made, an object is a map.
         ann("state_set", state_key="plan", value={"a": 1}, if_revision=0)
         ann("state_update", state_key="plan", ops=[{"op": "put", "field": "b", "value": 2}])
@@ -240,10 +240,10 @@ class ToolTests(unittest.TestCase):
         read = ann("state_set", state_key="text", value="a")
         bob("state_set", state_key="text", value="b", base=read["revision"])
         refusal = ann.refused("state_set", state_key="text", value="c", base=read["revision"])
-        self.assertEqual(refusal["code"], "condition_failed")
-        self.assertEqual(refusal["changed"]["delta"], {"ops": [{"op": "assign", "value": "b"}]})
+        self.assertEqual(refusal["code"], "merge_conflict")
+        self.assertEqual([conflict["stored"] for conflict in refusal["conflicts"]], ["b"])
         ann("task_add", payload=1)
-        token = ann("task_claim")["tasks"][0]["lease"]["token"]
+        token = ann("task_claim")["tasks"][0]["lease"]["handle"]
         write = {"state_key": "text", "value": "c", "base": read["revision"]}
         self.assertIn("still yours", ann.refused("task_complete", token=token, writes=[write])["task"])
         self.assertEqual(ann.refused("state_set", state_key="text", value="c", base=99_999)["code"], "future_revision")
@@ -259,7 +259,7 @@ class ToolTests(unittest.TestCase):
         ann, bob = self.agent("ann"), self.agent("bob")
         kept = ann("state_set", state_key="kept", value=1)["revision"]
         ann("task_add", payload=1)
-        token = bob("task_claim")["tasks"][0]["lease"]["token"]
+        token = bob("task_claim")["tasks"][0]["lease"]["handle"]
         deletion = {"state_key": "kept", "delete": True}
         self.assertIn("if_revision", bob.refused("task_complete", token=token, writes=[deletion])["detail"])
         self.assertIn("if_revision", bob.refused("propose", body="tidy?", on_approval=[deletion])["detail"])
@@ -277,9 +277,9 @@ class ToolTests(unittest.TestCase):
         self.assertIn("name in assigned_to", ann("task_add", payload=2, assigned_to="nobody")["warning"])
         self.assertEqual(ann("task_claim")["tasks"], [])
         task = bob("task_claim", lease_ms=2_000)["tasks"][0]
-        token = task["lease"]["token"]
+        token = task["lease"]["handle"]
         outlast(hub, 2_000, lambda: ann("task_list", task=task["id"])["tasks"][0]["lease"]["expires_at"])
-        self.assertEqual(bob("task_claim")["you_hold"][0]["token"], token)
+        self.assertEqual(bob("task_claim")["you_hold"][0]["handle"], token)
         bob("task_complete", token=token, result="first")
         lost = bob.refused("task_complete", token=token, writes=[{"state_key": "lost", "value": 1}])
         self.assertEqual(lost["code"], "wrong_state")
@@ -310,10 +310,10 @@ class ToolTests(unittest.TestCase):
         ann("task_plan", tasks=[{"title": f"module {number}", "payload": payload} for number in range(15)])
         for number in range(10):
             lease = ben("task_claim")["tasks"][0]["lease"]
-            ben("task_complete", token=lease["token"], result=f"done, {number} tests pass")
+            ben("task_complete", token=lease["handle"], result=f"done, {number} tests pass")
         whole, brief = ann("task_list"), ann("task_list", brief=True)
         self.assertEqual([task["title"] for task in brief["tasks"]], [task["title"] for task in whole["tasks"]])
-        self.assertIn("ben", json.dumps(brief))
+        self.assertEqual((brief["tasks"][0]["worker"], "agent_id" in brief["tasks"][0]), ("ben", False))
         self.assertLessEqual(3 * len(json.dumps(brief)), len(json.dumps(whole)))
 
     def test_sessions(self):

@@ -108,7 +108,7 @@ import Testing
     #expect(try update("m", #"[{"op": "put", "field": "f", "value": null, "element": null}]"#) == ["f": .null])
     _ = try call("task_add", #"{"payload": 1}"#)
     let task = try #require(try call("task_claim", "{}").content["tasks"]?.arrayValue?.first)
-    let token = try #require(task["lease"]?["token"]?.stringValue)
+    let token = try #require(task["lease"]?["handle"]?.stringValue)
     let writes = #"""
       [{"state_key": "w1", "ops": "[{\"op\": \"increment\", \"by\": \"1\"}]", "value": null, "delete": null},
        {"state_key": "w2", "value": "[1]", "ops": null, "if_revision": "0"}, {"state_key": "w3", "value": null, "share": null}]
@@ -131,7 +131,7 @@ import Testing
   func fields() throws {
     _ = try call("task_add", #"{"payload": 1}"#)
     let task = try #require(try call("task_claim", "{}").content["tasks"]?.arrayValue?.first)
-    let token = try #require(task["lease"]?["token"]?.stringValue)
+    let token = try #require(task["lease"]?["handle"]?.stringValue)
     for (tool, arguments, problem) in [
       ("read_inbox", #"{"ack": "ID"}"#, "/ack: must be an array"),
       ("read_inbox", #"{"ack": ["ID"]}"#, "/ack/0: must be the id of a message"),
@@ -155,7 +155,7 @@ import Testing
 
   @Test("who gives back a reservation twice, or by a wrong token, is not told to reserve it again")
   func releasedTwice() throws {
-    let token = try #require(try call("reserve", #"{"files": ["a"]}"#).content["token"]?.stringValue)
+    let token = try #require(try call("reserve", #"{"files": ["a"]}"#).content["handle"]?.stringValue)
     #expect(try !call("release", #"{"token": "\#(token)"}"#).isError)
     for (token, problem) in [(token, "nothing to release"), ("a", "/token: must be the handle or token from reserve")] {
       let detail = try call("release", #"{"token": "\#(token)"}"#).content["detail"]?.stringValue ?? ""

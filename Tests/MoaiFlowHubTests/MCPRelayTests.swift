@@ -61,7 +61,7 @@ import Testing
       try call("task_add", #"{"payload": \#(number)}"#)
       try call("send_message", #"{"to": "ann", "body": \#(number)}"#)
     }
-    let token = try #require(try call("task_claim", "{}")["tasks"]?.arrayValue?.first?["lease"]?["token"]?.stringValue)
+    let token = try #require(try call("task_claim", "{}")["tasks"]?.arrayValue?.first?["lease"]?["handle"]?.stringValue)
     let completion = #"{"token": "\#(token)", "next": true, "writes": [{"state_key": "m", "value": {"a": 1}}]}"#
     let next = try call("task_complete", completion, key: "c")["next"]
     #expect(next?["tasks"]?.arrayValue?.count == 1)

@@ -92,7 +92,7 @@ import Testing
         #expect(content.encodedSize <= 4_096 && content["left_out"] == nil)
         for element in content[field]?.arrayValue ?? [] {
           #expect(ids.insert(try #require(element["id"])).inserted)
-          #expect(tool == "read_inbox" || element["lease"]?["token"]?.stringValue != nil)
+          #expect(tool == "read_inbox" || element["lease"]?["handle"]?.stringValue != nil)
         }
       }
       #expect(ids.count == 12, "\(tool): \(ids.count) in \(rounds)")

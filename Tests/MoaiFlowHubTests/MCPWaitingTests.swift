@@ -47,7 +47,7 @@ import Testing
     let held = try call("reserve", #"{"files": ["b.txt"]}"#, as: "ann")
     let wanted = #"{"agent_id": "bob", "files": ["b.txt"]}"#
     #expect(try hub("POST", "reservations", wanted).code == "reserved")
-    _ = try call("release", #"{"token": "\#(try #require(held["token"]?.stringValue))"}"#, as: "ann")
+    _ = try call("release", #"{"token": "\#(try #require(held["handle"]?.stringValue))"}"#, as: "ann")
     _ = try call("task_add", #"{"payload": 1}"#, as: "ann")
     let claimed = try call("task_claim", #"{"wait_ms": 50000}"#, as: "bob")
     #expect(claimed["tasks"]?.arrayValue?.count == 1 && claimed["heard"] == nil, "\(claimed)")

@@ -194,7 +194,7 @@ class GeminiTests(WorkspaceTest):
         self.moai(self.shop, "agents", "register", "gem")
         self.moai(self.shop, "tasks", "add", "run the tests", "--agent", "gem")
         ann = self.connect(self.shop, ["moai-flow", "mcp", "--agent", "ann"], "another-client")
-        token = ann.call("task_claim")["tasks"][0]["lease"]["token"]
+        token = ann.call("task_claim")["tasks"][0]["lease"]["handle"]
         ann.call("task_complete", token=token, result="main is broken")
         self.environment["MOAI_FLOW_AGENT"] = "gem"
         self.gemini_hook("SessionStart", source="clear")

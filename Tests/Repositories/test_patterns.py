@@ -15,7 +15,7 @@ class PatternTests(WorkspaceTest):
         session = self.claude(shop, "aaaaaaaa")
 
         def with_tool(pattern):
-            token = session.call("reserve", files=[pattern])["token"]
+            token = session.call("reserve", files=[pattern])["handle"]
             return lambda: session.call("release", token=token)
 
         def with_command(pattern):

@@ -4,7 +4,8 @@ import Synchronization
 
 /// Short forms of lease tokens and cursors, which models copy more reliably than the long ones.
 ///
-/// A response keeps its `token` or `cursor` for programs, and gets a `handle` beside it. A tool accepts either.
+/// A response has a `handle` in place of each `token`, and of a `cursor` from which the next call continues. A tool
+/// accepts either form.
 ///
 /// The handle of a token or a plain cursor is the same value with only the last four digits of its epoch, so it needs no
 /// state. It is expanded before the swarm sees it, so the swarm checks the lease as it does for any token.
@@ -64,9 +65,10 @@ extension MCPToolCall {
 
   /// Replaces handles in the arguments with their long forms, and task numbers with strings.
   mutating func expandHandles() {
-    for name: UTF8String in ["token", "lease", "since", "base"] {
-      guard let text = arguments[name]?.stringValue else { continue }
-      arguments = arguments.setting(name, to: StateValue(handles.expanding(text)))
+    arguments = expandingHandles(in: arguments)
+    if let writes = arguments["writes"]?.arrayValue {
+      let expanded = writes.map { write in write.objectValue.map { .object(expandingHandles(in: $0)) } ?? write }
+      arguments = arguments.setting("writes", to: .array(expanded))
     }
     for name: UTF8String in ["task", "id"] {
       if let number = MCPTool.integer(arguments[name]) {
@@ -75,8 +77,17 @@ extension MCPToolCall {
     }
   }
 
-  /// Adds a `handle` to each object that has a `token`, and to a response that has a plain `cursor`.
-  func addingHandles(to response: StateObject) -> StateObject {
+  private func expandingHandles(in object: StateObject) -> StateObject {
+    var object = object
+    for name: UTF8String in ["token", "lease", "since", "base", "at", "if_revision"] {
+      guard let text = object[name]?.stringValue else { continue }
+      object = object.setting(name, to: StateValue(handles.expanding(text)))
+    }
+    return object
+  }
+
+  /// Replaces each `token` with a `handle`, and also the plain `cursor` of a tool that continues from it.
+  func usingHandles(in response: StateObject) -> StateObject {
     func visit(_ value: StateValue) -> StateValue {
       if let elements = value.arrayValue { return .array(elements.map(visit)) }
       guard let object = value.objectValue else { return value }
@@ -85,12 +96,13 @@ extension MCPToolCall {
       guard let token = object["token"]?.stringValue.flatMap(LeaseToken.init) else {
         return .object(StateObject(ascending: fields))
       }
-      return .object(StateObject(ascending: fields).setting("handle", to: StateValue(handles.handle(for: token))))
+      let handle = StateValue(handles.handle(for: token))
+      return .object(StateObject(ascending: fields).removing("token").setting("handle", to: handle))
     }
     let visited = visit(.object(response)).objectValue ?? response
-    guard tool.arguments.contains(where: { $0.name == "since" }), response["next"]?.stringValue == nil,
+    guard tool.continuesFromCursor, response["next"]?.stringValue == nil,
       let cursor = response["cursor"]?.stringValue.flatMap({ Cursor($0) })
     else { return visited }
-    return visited.setting("handle", to: StateValue(handles.handle(for: cursor)))
+    return visited.removing("cursor").setting("handle", to: StateValue(handles.handle(for: cursor)))
   }
 }

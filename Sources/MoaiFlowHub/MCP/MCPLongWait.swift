@@ -69,11 +69,11 @@ extension MCPServer {
     guard request.takesTasks, request.params["name"] == "wait", arguments["wait_ms"] == nil else { return nil }
     let answer = try await call(request.calling("wait", arguments.setting("wait_ms", to: 0)))
     let found = answer["structuredContent"]
-    guard found?["kinds"]?.arrayValue?.isEmpty == true, let cursor = found?["cursor"]?.stringValue else {
+    guard found?["kinds"]?.arrayValue?.isEmpty == true, let handle = found?["handle"]?.stringValue else {
       return answer
     }
     let now = time.wallMilliseconds()
-    return MCPLongWait(since: cursor, key: arguments["key"]?.stringValue, begunAt: now).state("working", at: now)
+    return MCPLongWait(since: handle, key: arguments["key"]?.stringValue, begunAt: now).state("working", at: now)
       .setting("resultType", to: "task")
   }
 

@@ -8,7 +8,7 @@ struct MCPPrompt {
       name: "catch_up", about: "What happened since you last looked",
       text: """
         Call catch_up and tell me in a few lines what concerns us: tasks, messages, votes, changed values. Then acknowledge it with \
-        the cursor. Do nothing else yet.
+        its handle. Do nothing else yet.
         """),
     MCPPrompt(
       name: "work", about: "Work on tasks from the shared queue until it is empty",

@@ -80,6 +80,8 @@ package struct MCPTool: Sendable {
   var alwaysReturned: Set<UTF8String>?
   /// Whether responses count the agent's unread messages and open votes.
   var reportsUnread = true
+  /// Whether the next call continues from the response's `cursor`, which results therefore have as a `handle`.
+  var continuesFromCursor = false
   /// The argument that says how long the call waits.
   var waitArgument: UTF8String = "wait_ms"
   /// What the stdio server must do for the guard's edit reservations.
@@ -151,15 +153,21 @@ package struct MCPTool: Sendable {
 extension MCPTool {
   /// The route's response schema. Nested objects list only their required names, to keep the tool list small.
   private var outputSchema: StateValue {
-    let schema = MCPTool.requiringNames(in: route?.answers.schema ?? [:]) { alwaysReturned?.contains($0) ?? true }
+    let longForms: [UTF8String] = continuesFromCursor ? ["token", "cursor"] : ["token"]
+    let schema = MCPTool.requiringNames(in: route?.answers.schema ?? [:]) { name in
+      !longForms.contains(name) && alwaysReturned?.contains(name) ?? true
+    }
     guard case .object(let properties)? = schema["properties"] else { return .object(schema) }
-    let outlines = properties.fields.reduce(properties) { $0.setting($1.name, to: outline(of: $1.value)) }
+    var outlines = properties.fields.reduce(properties) { $0.setting($1.name, to: outline(of: $1.value)) }
+    for name in longForms where properties[name] != nil {
+      outlines = outlines.removing(name).setting("handle", to: ["type": "string"])
+    }
     return .object(schema.setting("properties", to: .object(outlines)))
   }
 
   private func outline(of schema: StateValue) -> StateValue {
     var fields = MCPTool.requiringNames(in: schema) { name in
-      // Other agents' tokens are hidden.
+      // A token becomes a handle, or is hidden if it is another agent's.
       name != "token" && list?.always?.contains(name) ?? true
     }.removing("properties").removing("additionalProperties")
     if let items = fields["items"] { fields = fields.setting("items", to: outline(of: items)) }

@@ -17,10 +17,7 @@ extension MCPToolCall {
     let response = try await backend.send(request)
     noteListedWrites(in: response)
     showDiffsOfListedWrites()
-    // The tool's released output schema requires these two fields.
-    let first = response["keys"]?.arrayValue?.first
-    return response.removing("repeated").setting("state_key", to: first?["state_key"] ?? "")
-      .setting("version", to: first?["version"] ?? 0)
+    return response.removing("repeated")
   }
 
   /// Makes the argument `writes` merge wherever it can, and protects the plain writes against lost updates.
@@ -55,7 +52,7 @@ extension MCPToolCall {
     arguments = arguments.setting("on_answer", to: .object(choices))
   }
 
-  /// Nil for a write that releases accepted in a proposal, because it must keep its result.
+  /// Nil for a write without an edit or an opaque base, which stays a plain write.
   private func waitingDocumentWrite(_ write: StateObject) async -> StateObject? {
     let hasEdits = write["ops"]?.arrayValue?.contains(where: MCPToolCall.isEdit) == true
     return hasEdits || MCPToolCall.isBase(write["base"]) ? await documentWrite(write) : nil

@@ -12,19 +12,19 @@ extension MCPToolCall {
     let operations = write["ops"]?.arrayValue ?? []
     guard write["value"] != nil || write["ops"]?.arrayValue != nil else { return nil }
     if !MCPToolCall.isBase(base), !operations.contains(where: MCPToolCall.isEdit) {
-      // Only arguments that releases accepted are left. They merge if a document write gives all that they gave.
+      // These are also the arguments of a plain write. They merge only if a document write can honour them all.
       let isPlain =
         ["if_revision", "strategy", "replace"].contains { write[$0] != nil }
         || ["counter", "set"].contains(write["crdt_type"])
-      // Only the writes of `task_complete` were released with both `ops` and `base`.
+      // In a list of writes, operations with a revision as their base stay plain.
       let isMergeable =
         write["value"] != nil
         || write == arguments && !operations.contains { $0["field"] == nil && $0["op"] != "assign" }
       guard base != nil, !isPlain, isMergeable, await backend.swarm.canMerge(key) else { return nil }
     }
     if let value = write["value"] {
-      // `state_set` was released as accepting equal changes. With a revision as the base of a register it refused
-      // them, and programs rely on that to take a job or to count.
+      // Equal changes are accepted. With a revision as the base of a register they are refused, so that agents can
+      // take a job or count.
       let isRegister = await backend.swarm.isRegister(key)
       let sameChange: StateValue = isRegister && !MCPToolCall.isBase(base) ? "refuse" : "accept"
       document = document.removing("value").setting("merge", to: value).setting("same_change", to: sameChange)
@@ -46,7 +46,7 @@ extension MCPToolCall {
       || DocumentEdit.names.contains(name) && name != "increment" && name != "remove"
   }
 
-  /// The released operations of maps and registers also have a meaning in a document.
+  /// The operations of maps and registers also have a meaning in a document.
   private static func edit(_ operation: StateValue) -> StateValue {
     guard let fields = operation.objectValue else { return operation }
     let path = StateValue(fields["field"]?.stringValue.map { JSONPointer($0).text } ?? "")
@@ -74,7 +74,7 @@ extension MCPToolCall {
     diffSource = (try? StateKey(key)).map { .write($0, base: base) }
     guard includesValue else { return describing(response.removing("repeated")) }
     await noteShown(response, on: .write)
-    return describing(response.setting("overwrote", to: []).removing("value_base"))
+    return describing(response.removing("value_base"))
   }
 
   /// Settles a kept write, and responds as to a write of the tool's key.
@@ -130,12 +130,8 @@ extension MCPToolCall {
   // MARK: Conflicts
 
   /// Says what collided, and how to continue without erasing it.
-  func explainingConflict(_ failure: MCPFailure, of arguments: StateValue) async -> MCPFailure {
+  func explainingConflict(_ failure: MCPFailure, of arguments: StateValue) -> MCPFailure {
     let conflicts = failure.notes["conflicts"]?.arrayValue ?? []
-    let write = ([arguments] + (arguments["writes"]?.arrayValue ?? [])).first {
-      $0["state_key"] == conflicts.first?["state_key"]
-    }
-    let key = conflicts.first?["state_key"] ?? .null
     let merge = try? RefusedMerge.form.read(json: .object(failure.notes))
     var advice = "Nothing was written. Correct the operation, and send it again"
     if conflicts.contains(where: { $0["reason"] == "ambiguous_base" }) {
@@ -158,30 +154,9 @@ extension MCPToolCall {
         state_update with conflict_id \(id) and settle "stored". To replace them with yours, settle "written"
         """
     }
-    // `state_set` was released with this code and with the field `changed`.
-    let isReleased = write?["value"] != nil && !MCPToolCall.isBase(write?["base"])
     let problem = merge?.summary ?? failure.detail
-    var explained = MCPFailure(
-      code: isReleased ? "condition_failed" : failure.code, detail: "\(problem.prefix(600)). \(advice)",
-      hasNextStep: true)
+    var explained = MCPFailure(code: failure.code, detail: "\(problem.prefix(600)). \(advice)", hasNextStep: true)
     explained.notes = failure.notes.removing("state_key")
-    if isReleased, let change = await lastChange(of: key, since: write?["base"] ?? 0)?.objectValue {
-      explained.notes = explained.notes.setting("changed", to: .object(MCPToolCall.limit(change, to: conflicts)))
-    }
     return explained
-  }
-
-  /// Keeps only the operations of a change that replace a whole part that collided.
-  private static func limit(_ change: StateObject, to conflicts: [StateValue]) -> StateObject {
-    let whole = conflicts.filter { $0["line"] == nil && $0["index"] == nil && $0["shortened"] == nil }.map {
-      $0["path"]
-    }
-    guard let operations = change["delta"]?["ops"]?.arrayValue else {
-      return whole.contains("") ? change : change.removing("delta")
-    }
-    let collided = operations.filter {
-      whole.contains(StateValue($0["field"]?.stringValue.map { JSONPointer($0).text } ?? ""))
-    }
-    return change.setting("delta", to: ["ops": .array(collided)])
   }
 }

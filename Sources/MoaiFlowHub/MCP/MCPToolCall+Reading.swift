@@ -17,7 +17,7 @@ extension MCPToolCall {
     let start = try fields.optionalInteger("start", in: 0...Int64(Int32.max)).map(Int.init)
     _ = take("start")
     let isSection = arguments["section"] != nil
-    // A call without these arguments keeps its released form, in which the text is JSON with the value in it.
+    // Without these arguments, the response is one JSON block with the value in it.
     let isPart = arguments["path"] != nil || isSection || start != nil
     var reading = try await send()
     let value = reading["value"] ?? .null
@@ -25,12 +25,10 @@ extension MCPToolCall {
     let fits = value.visible.encodedSize <= room
     if start == nil, fits {
       if reading["path"] ?? "" == "", arguments["at"] == nil, !isSection, await noteShown(reading, on: .read) != nil {
-        // The released field `strategy` describes only writes without a base.
+        // The field `strategy` describes only writes without a base.
         reading = reading.setting("merges", to: true)
       }
-      if value.stringValue?.utf8.contains(UInt8(ascii: "\n")) == true {
-        plainText = isPart ? .only("value") : 2 * value.encodedSize <= room ? .also("value") : nil
-      }
+      if isPart, value.stringValue?.utf8.contains(UInt8(ascii: "\n")) == true { plainText = "value" }
       return reading
     }
     // The model does not see the whole value, so it gets at most a base for edits.
@@ -99,7 +97,7 @@ extension MCPToolCall {
     page = page.setting(lines == nil ? "item_count" : "line_count", to: StateValue(elements.count))
     if end < elements.count { page = page.setting("next_start", to: StateValue(end + offset)) }
     if lines == nil { return page.setting("part", to: .array(Array(shown))) }
-    plainText = .only("part")
+    plainText = "part"
     return page.setting("part", to: StateValue(shown.compactMap(\.stringValue).joined()))
   }
 

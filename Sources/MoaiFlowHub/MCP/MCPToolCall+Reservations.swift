@@ -36,7 +36,8 @@ extension MCPToolCall {
     diffSource = .list("items")
     var response = try await send()
     if let cursor = response["cursor"]?.stringValue {
-      response = response.setting("handle", to: StateValue(backend.catchUpHandles.handle(for: cursor, of: agent)))
+      let handle = backend.catchUpHandles.handle(for: cursor, of: agent)
+      response = response.removing("cursor").setting("handle", to: StateValue(handle))
     }
     var room = budget.bytes - itemBytes - 60
     guard room > 0, let all = await backend.get("reservations", query: ["limit": "1000"])?["reservations"]?.arrayValue

@@ -7,7 +7,7 @@ extension MCPToolCall {
   /// With a base, the write merges as a document.
   mutating func setState() async throws -> StateObject {
     if let document = await documentWrite(arguments) {
-      // With a revision as the base, the response keeps its released fields.
+      // The response's revision names the merged value, so an agent that uses revisions as bases must see that value.
       return try await merge(document, includesValue: !MCPToolCall.isBase(arguments["base"]))
     }
     let overwrites = await overwrites(by: [.assign(try fields.required("value"))])
@@ -128,14 +128,14 @@ extension MCPToolCall {
     }
   }
 
-  func lastChange(of key: StateValue, since seen: StateValue) async -> StateValue? {
+  private func lastChange(of key: StateValue, since seen: StateValue) async -> StateValue? {
     let page = await backend.get("changes", query: ["since": seen.queryText, "prefix": key.queryText, "as": "delta"])
     return page?["changes"]?.arrayValue?.first { $0["state_key"] == key }
   }
 
   /// Adds to a failed condition what changed, so that the model can decide without another read.
   func explaining(_ failure: MCPFailure, of arguments: StateValue) async -> MCPFailure {
-    if failure.code == "merge_conflict" { return await explainingConflict(failure, of: arguments) }
+    if failure.code == "merge_conflict" { return explainingConflict(failure, of: arguments) }
     if failure.code == "schema_violation" {
       let advice = "; correct the write and send it again. state_get with schema: true shows the whole schema"
       return MCPFailure(code: failure.code, detail: failure.detail + advice, hasNextStep: true)

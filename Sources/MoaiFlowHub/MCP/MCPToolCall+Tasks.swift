@@ -86,7 +86,6 @@ extension MCPToolCall {
     guard let tasks = page["tasks"]?.arrayValue else { return page }
     var listed: [StateValue] = []
     for task in tasks {
-      // For compatibility, `agent_id` is the creator in the full form and the worker in the brief one.
       var fields = (isBrief ? MCPToolCall.summary(of: task) : task).objectValue ?? .empty
       if let creator = task["agent_id"], !isBrief { fields = fields.setting("created_by", to: creator) }
       if let worker = task["lease"]?["agent_id"] ?? task["completed_by"] {
@@ -144,7 +143,7 @@ extension MCPToolCall {
     return try await backend.send(.init(method: .post, path: path, body: body, step: "/claim"))
   }
 
-  /// `{id, title, state, agent_id?}`.
+  /// `{id, number, state, title}`.
   private static func summary(of task: StateValue) -> StateValue {
     var specification = TaskSpecification(payload: task["payload"] ?? .null)
     specification.title = task["title"]?.stringValue
@@ -153,7 +152,6 @@ extension MCPToolCall {
     fields.add("number", task["number"])
     fields.add("state", task["state"])
     fields.add("title", text: specification.label)
-    fields.add("agent_id", task["lease"]?["agent_id"] ?? task["completed_by"])
     return fields.json
   }
 }

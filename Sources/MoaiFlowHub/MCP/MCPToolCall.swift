@@ -14,17 +14,12 @@ struct MCPToolCall: Sendable {
   var arguments: StateObject
   var budget: MCPBudget
   var warnings: [String] = []
-  /// A string field of the response that the model gets as plain text, in a content block of its own.
-  var plainText: PlainText?
+  /// A string field of the response that the model gets as plain text, in a content block of its own. The JSON block
+  /// omits it.
+  var plainText: UTF8String?
   /// Set by a handler whose response can show diffs.
   var diffSource: DiffSource?
   private var derivedFrom: UInt64?
-
-  enum PlainText {
-    /// The JSON block omits the field.
-    case only(UTF8String)
-    case also(UTF8String)
-  }
 
   /// A tool that is not a core tool repeats an argument of at most this many bytes, because programs may read it there.
   private static let echoLimit = 100
@@ -63,7 +58,7 @@ struct MCPToolCall: Sendable {
       }
     }
     response = call.hidingTokens(in: .object(response), of: nil).objectValue ?? response
-    response = call.addingHandles(to: MCPToolCall.namingCleanEnds(in: response))
+    response = call.usingHandles(in: MCPToolCall.namingCleanEnds(in: response))
     let warnings = [response["warning"]?.stringValue, textWarning].compactMap(\.self) + call.warnings
     if !warnings.isEmpty { response = response.setting("warning", to: StateValue(warnings.joined(separator: "; "))) }
     if tool.reportsUnread, let unread = await call.unreadCounts() { response = response.setting("waiting", to: unread) }
@@ -88,14 +83,8 @@ struct MCPToolCall: Sendable {
 
   /// The texts of the result's content blocks.
   private func texts(of content: StateObject) -> [StateValue] {
-    switch plainText {
-    case .only(let name):
-      guard let text = content[name] else { break }
-      return [MCPToolCall.json(content.removing(name)), text]
-    case .also(let name): return [MCPToolCall.json(content)] + [content[name]].compactMap(\.self)
-    case nil: break
-    }
-    return [MCPToolCall.json(content)]
+    guard let plainText, let text = content[plainText] else { return [MCPToolCall.json(content)] }
+    return [MCPToolCall.json(content.removing(plainText)), text]
   }
 
   /// The JSON text with the bases first, because a model's next write needs one of them.

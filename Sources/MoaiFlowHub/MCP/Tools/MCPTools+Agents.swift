@@ -23,6 +23,7 @@ extension MCPTool {
       ],
       list: List(field: "items", rest: .taken(nil)),
       whole: "use state_get, task_list or read_inbox to see an item in full", isCore: true, reportsUnread: false,
+      continuesFromCursor: true,
       handler: { try await $0.catchUp() }),
     MCPTool(
       name: "wait",
@@ -36,6 +37,7 @@ extension MCPTool {
         number("wait_ms", about: "How long to wait. Default: 25000 ms."),
         text("key", about: "Also return when a shared key with this prefix changes.").keepingEmpty,
       ], defaults: ["wait_ms": 25_000, "include": "events"], isCore: true, reportsUnread: false,
+      continuesFromCursor: true,
       handler: { try await $0.waitForEvents() }),
     MCPTool(
       name: "agents_list",

@@ -65,6 +65,7 @@ extension MCPTool {
           .described(as: "With conflict_id: applies a refused write, with this side winning."),
         revision("if_revision", about: "Write only at this revision."), whileHoldingTask,
       ], whole: "the value was updated; state_get shows it in full", isCore: true,
+      alwaysReturned: ["revision", "cursor"],
       handler: { try await $0.updateState() }),
     MCPTool(
       name: "state_delete",
@@ -84,6 +85,7 @@ extension MCPTool {
         text("as", ["value", "delta", "diff"]).described(as: "diff is shortest: only the changes, with authors."),
       ],
       list: List(field: "changes", rest: .taken(nil)), whole: "use state_get to see a value in full",
+      continuesFromCursor: true,
       handler: { try await $0.listChanges() }),
     MCPTool(
       name: "state_explain",
