@@ -19,7 +19,8 @@ extension HubSwarm {
     switch try await transport.perform(call, headers: [("Idempotency-Key", transport.newID().description)]) {
     case .success(let response):
       // JSON-RPC reports an unknown tool in a successful HTTP response.
-      if response.fields.optional("error") != nil, let text = await transport.versionCheck.mismatch(at: response.place) {
+      if response.fields.optional("error") != nil, let text = await transport.versionCheck.mismatch(at: response.place)
+      {
         return .problem(code: "invalid", detail: text)
       }
       return .message(response.fields.object)

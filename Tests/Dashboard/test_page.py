@@ -219,7 +219,7 @@ class PageTests(PageTestCase):
         for link, heading in [("mail", "Messages"), ("now", "Overview"), ("swarm", "Hub"), ("constructor", "Overview")]:
             self.go(link)
             eventually(lambda heading=heading: self.texts("h1") == [heading])
-        self.go("tasks/picture")
+        self.go("tasks/graph")
         self.sees("Fit to view")
 
     @pytest.mark.slow

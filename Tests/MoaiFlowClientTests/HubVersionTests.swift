@@ -69,7 +69,8 @@ struct HubVersionTests {
   @Test func aToolThatAnOlderHubLacksNamesBothVersions() async throws {
     let server = try PlayedServer { request, _ in
       let body =
-        request.hasPrefix("GET /healthz ") ? #"{"version": "0.7.0"}"# : #"{"jsonrpc": "2.0", "error": {"code": -32602}}"#
+        request.hasPrefix("GET /healthz ")
+        ? #"{"version": "0.7.0"}"# : #"{"jsonrpc": "2.0", "error": {"code": -32602}}"#
       return PlayedServer.answer("200 OK", type: "application/json", body: body)
     }
     defer { withExtendedLifetime(server) {} }

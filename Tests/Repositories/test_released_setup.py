@@ -69,8 +69,11 @@ class ReleasedSetupTests(WorkspaceTest):
         self.trust_codex()
         self.assertIn("Codex", self.moai(self.shop, "doctor"))
 
-    def test_doctor_passes(self):
-        self.assert_doctor_passes()
+    def test_doctor_checks_the_entries(self):
+        self.trust_codex()
+        result = self.attempt(self.shop, "moai-flow", "doctor")
+        self.assertEqual(result.status, 1)
+        self.assertRegex(result.output, r"GEMINI.md lacks our lines\s+.*run 'moai-flow init'")
 
     def test_init_upgrades_the_entries_without_duplicates(self):
         shop = self.shop
@@ -108,6 +111,9 @@ class Release030SetupTests(ReleasedSetupTests):
     def setUp(self):
         super().setUp()
         (self.shop / ".moai-flow").symlink_to(self.data)
+
+    def test_doctor_checks_the_entries(self):
+        self.assert_doctor_passes()
 
 
 class Release070SetupTests(Release030SetupTests):

@@ -89,11 +89,7 @@ package struct ClientCheck {
           subject, "\(name) lacks \(part.place), so a headless run may not be able to use the swarm",
           "'\(initCommand)' adds it")
       }
-      // Release 80292beb did not write these, and its projects work without them.
-      let isNew =
-        wanted.command.contains(HookMoment.afterTool.rawValue) || wanted.command.contains("vscode")
-        || name == "GEMINI.md"
-      return isNew ? outdated : bad("lacks \(part.place)", "run '\(initCommand)'")
+      return bad("lacks \(part.place)", "run '\(initCommand)'")
     }
     // People may word the instructions in their own way.
     guard value.stringValue == nil else { return nil }

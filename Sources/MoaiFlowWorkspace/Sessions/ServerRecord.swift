@@ -32,19 +32,19 @@ package struct ServerRecord: Sendable {
     parent = ProcessIdentity(getppid())?.description
   }
 
-  /// Also reads the records of release 80292beb, whose servers may still run after an upgrade.
   init?(_ json: StateValue) {
     guard let name = json["agent"]?.stringValue, let agent = try? AgentID(name),
-      let server = json["server"]?.stringValue
+      let server = json["server"]?.stringValue, let clientName = json["client_name"]?.stringValue,
+      let version = json["version"]?.stringValue
     else { return nil }
     self.agent = agent
     self.server = server
     isNamed = json["named"] == true
-    clientName = json["client_name"]?.stringValue ?? name
-    hasSession = json["has_session"] == true || json["session"] != nil
+    self.clientName = clientName
+    hasSession = json["has_session"] == true
     project = json["project"]?.stringValue
     root = json["root"]?.stringValue
-    version = json["version"]?.stringValue ?? ""
+    self.version = version
     parent = json["client"]?.stringValue
   }
 

@@ -202,7 +202,8 @@ struct CopyFeeds: Sendable {
     let write = isOneWrite ? entry.writes.first { $0.key == key }?.document : nil
     let rules = core.settings.settings.policy(for: key)?.merge ?? MergeRules()
     let size = core.state.keys.slot(of: key).map { core.state.keys[$0].record.viewSize } ?? 0
-    return write.flatMap { KeyDelta($0, on: old, rules: rules) } ?? KeyDelta(from: old, to: new, bytes: size, rules: rules)
+    return write.flatMap { KeyDelta($0, on: old, rules: rules) }
+      ?? KeyDelta(from: old, to: new, bytes: size, rules: rules)
   }
 
   /// Detaches a copy that the journal no longer has on its stream here.

@@ -18,7 +18,8 @@ struct MissedChanges: Sendable {
       update.patch = DocumentPatch.steps(from: .none, to: value)
       return
     }
-    let steps = await KeyDelta(from: old, to: value, bytes: snapshot.size, rules: snapshot.rules).steps(in: versions.epoch)
+    let steps = await KeyDelta(from: old, to: value, bytes: snapshot.size, rules: snapshot.rules).steps(
+      in: versions.epoch)
     update.patch = steps.patch
     guard steps.patch.contains(where: { $0.old?.text != nil && $0.new?.text != nil }) else {
       return
