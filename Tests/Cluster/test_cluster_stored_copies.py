@@ -2,7 +2,6 @@
 
 import contextlib
 
-import moaiflow
 import pytest
 from moaiflow import EditRejected, Hub
 from nats_servers import ENVIRONMENT, PROGRAM, Servers
@@ -50,4 +49,4 @@ def test_offline_sessions_store_nothing_wrong_at_another_hub(monkeypatch, tmp_pa
     with contextlib.ExitStack() as stack:
         servers = stack.enter_context(contextlib.closing(Servers()))
         hubs = [stack.enter_context(contextlib.closing(RealHub("--engine", servers.url))) for _ in range(2)]
-        play(moaiflow, tmp_path, hubs, range(40, 52))
+        play(tmp_path, hubs, range(40, 52))

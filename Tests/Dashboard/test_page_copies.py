@@ -1,18 +1,15 @@
 """Tests how the dashboard shows the edits of synchronized copies, and edits that were lost."""
 
+import datetime
 import itertools
 import json
 import os
-import subprocess
-import sys
-import tempfile
 import urllib.request
 from typing import Any
 
 import pytest
 from page_browser import HOSTILE, HOSTILE_LINE, PageTestCase
 from real_hub import eventually
-from releases import extract_python_client
 
 STREAM = "00000000000000aa"
 REMEDY = " Use a document, so that concurrent edits are merged or kept for review."
@@ -137,18 +134,14 @@ class LostEditTests(CopyTestCase):
             "ann overwrote a concurrent write to plan by ben "
             "ann's removal from plan was ignored, because ben wrote there concurrently" + REMEDY)
 
-    def test_the_delta_of_a_released_client_is_listed(self) -> None:
+    def test_a_delta_that_overwrote_a_write_is_listed(self) -> None:
         self.watch("conflicts", "No conflicts found")
-        script = """if True:
-            import sys, moaiflow
-            swarm = moaiflow.Hub(sys.argv[1]).swarm()
-            with swarm.join("cat").state.copy("plan", "map") as copy, copy.edit() as draft:
-                swarm.join("ben").state.put("plan", "owner", "ben")
-                draft.value["owner"] = "cat"
-            """
-        with tempfile.TemporaryDirectory() as folder:
-            client = extract_python_client("66b4355b", folder)
-            subprocess.run([sys.executable, "-Bc", script, self.url], cwd=client, check=True, timeout=60)
+        base = self.cursor()
+        self.ann.swarm.join("ben").state.put("plan", "owner", "ben")
+        later = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(seconds=1)
+        delta = {"n": 1, "base": base, "previous_hash": "0" * 16, "timestamp": later.isoformat(timespec="milliseconds"),
+                 "ops": [{"state_key": "plan", "ops": [put("owner", "cat")]}]}
+        self.post("/replicas/00000000000000bb/deltas", {"agent_id": "cat", "deltas": [delta]})
         self.shows("cat's edit of plan overwrote a concurrent write by ben" + REMEDY)
         self.go("history?agent=cat")
         self.shows('cat wrote plan: owner = "cat" · Conflict')

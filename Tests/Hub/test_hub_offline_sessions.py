@@ -2,7 +2,6 @@
 
 import contextlib
 
-import moaiflow
 import pytest
 from offline_sessions import play
 from real_hub import RealHub
@@ -19,6 +18,6 @@ def test_sessions_store_nothing_wrong_after_a_crash(tmp_path, is_trimmed):
             hub.kill()
             hub.start()
 
-        play(moaiflow, tmp_path, [hub], range(20 * is_trimmed, 20 * is_trimmed + 20), crash, is_trimmed)
+        play(tmp_path, [hub], range(20 * is_trimmed, 20 * is_trimmed + 20), crash, is_trimmed)
         hub.kill()
         run("check", "--data", hub.data)

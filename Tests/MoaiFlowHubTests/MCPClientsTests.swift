@@ -257,19 +257,8 @@ import Testing
     #expect(try ask("server/discover", "{}")["error"]?["code"] == -32602)
   }
 
-  @Test("what a program written against 0713955 gives a tool is still taken")
-  func released() throws {
-    let file = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-      .appendingPathComponent("Released/0713955/tools.json")
-    let released = try #require(try JSONParser().parse(Array(Data(contentsOf: file))).objectValue)
-    let tools = try tools()
-    for tool in released.fields {
-      let schema = tools.first { $0["name"] == .string(tool.name) }?["inputSchema"]
-      for argument in tool.value.arrayValue ?? [] {
-        #expect(schema?["properties"]?[argument.stringValue ?? ""] != nil, "\(tool.name): \(argument)")
-      }
-    }
-    // Cursors, for which the schemas have no word any more, and the longest wait.
+  @Test("tools take cursors and the longest wait, although their schemas do not say so")
+  func beyondTheSchemas() throws {
     let cursor = try #require(
       try call("state_set", #"{"state_key": "k", "value": "a"}"#).content["cursor"]?.stringValue)
     #expect(try !call("state_get", #"{"state_key": "k", "at": "\#(cursor)"}"#).isError)

@@ -119,7 +119,8 @@ import Testing
     for name in ["claude-dead", "claude-hidden", "ann", "cursor-1", "cursor-2"] {
       let fields =
         #""named": \#(name == "ann"), "has_session": \#(name.hasPrefix("claude")), "server": "0.0", "client": "0.0""#
-      try folder.write("sessions/default/\(name).lock", text: #"{"agent": "\#(name)", \#(fields)}"#)
+      let record = #"{"agent": "\#(name)", "client_name": "client", "version": "1", \#(fields)}"#
+      try folder.write("sessions/default/\(name).lock", text: record)
     }
     let old = [FileAttributeKey.modificationDate: Date(timeIntervalSinceNow: -500_000)]
     try FileManager.default.setAttributes(old, ofItemAtPath: registry.folder + "/cursor-2.lock")

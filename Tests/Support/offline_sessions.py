@@ -5,7 +5,7 @@ import json
 import random
 import socket
 
-from moaiflow import MergeConflict
+from moaiflow import EditRejected, Hub, MergeConflict
 
 POLICY = {
     "pattern": "site-*",
@@ -31,8 +31,7 @@ class Session:
     which the schema refuses.
     """
 
-    def __init__(self, client, seed, folder):
-        self.client = client
+    def __init__(self, seed, folder):
         self.random = random.Random(seed)
         self.key = f"site-{seed}"
         self.store = folder / self.key
@@ -43,7 +42,7 @@ class Session:
         self.written = None
 
     def open(self, url):
-        return self.client.Hub(url).swarm().join("field").state.copy(self.key, store=self.store)
+        return Hub(url).swarm().join("field").state.copy(self.key, store=self.store)
 
     def edit_offline(self, url, office):
         office.merge(self.key, document("mill"))
@@ -87,12 +86,11 @@ class Session:
     def come_back(self, url, office):
         copy = self.open(url)
         for finish in (copy.flush, copy.close):
-            with contextlib.suppress(self.client.EditRejected):
+            with contextlib.suppress(EditRejected):
                 finish()
         assert office.value(self.key) == self.expected, self.key
 
     def settle(self, field, is_trimmed):
-        """`field` is the state of the current client, because released clients cannot settle followers."""
         # The item and the lead each take one settlement, and one more if a follower has a new conflict.
         for _ in range(4):
             if kept := list(field.conflicts(self.key)):
@@ -112,12 +110,12 @@ class Session:
         return self.expected | {"items": [old, *(self.written["items"][1:] or [theirs])], "lead": lead}
 
 
-def play(client, folder, hubs, seeds, between=lambda: None, is_trimmed=False):
+def play(folder, hubs, seeds, between=lambda: None, is_trimmed=False):
     """The copies leave from the first hub, and return to the last. Pass `is_trimmed` if `between` trims."""
     swarm = hubs[0].client.swarm()
     swarm.set_policy(POLICY)
     office = swarm.join("office").state
-    sessions = [Session(client, seed, folder) for seed in seeds]
+    sessions = [Session(seed, folder) for seed in seeds]
     for session in sessions:
         session.edit_offline(hubs[0].url, office)
         session.clash(office)
