@@ -58,7 +58,8 @@ class CopyTestCase(PageTestCase):
         self.api = f"http://127.0.0.1:{self.hub.port}/v1/swarms/default"
         self.copy_numbers = itertools.count(1)
         request = urllib.request.Request(
-            f"{self.api}/copies/events?version=2&stream={STREAM}&heartbeat_ms=1000", headers={"Accept": "text/event-stream"})
+            f"{self.api}/copies/events?version=2&stream={STREAM}&heartbeat_ms=1000",
+            headers={"Accept": "text/event-stream"})
         self.stream = urllib.request.urlopen(request, timeout=30)
         self.addCleanup(self.stream.close)
         self.stream.readline()

@@ -192,7 +192,7 @@ package struct ClaudeDialogue: Dialogue {
     }
   }
 
-  /// Older clients restart their totals on a resume. Their totals then have little beyond the calls of this process.
+  /// Some versions of Claude Code restart their totals on a resume. Those then have little beyond this process's calls.
   private func includesEarlierTurns(_ totals: Usage) -> Bool {
     let seen = calls.values.reduce(0) { min($0 + $1.input + $1.output, Amount.largest) }
     return (totals.tokens ?? 0) - seen >= (earlierTotals.tokens ?? 0) / 2
