@@ -41,10 +41,8 @@ package struct LocalHub: ForwardingConnection {
       }
       return hub.swarm(swarm)
     }
-    // The regular client reports a hub that is too old for a request.
     guard port != 0, case .answer(let health)? = send(HubCall(.get, ["healthz"]), id: nil),
-      health.fields.optional("id")?.stringValue == id,
-      health.fields.optional("version")?.stringValue.flatMap(HubVersionCheck.mismatch(with:)) == nil
+      health.fields.optional("id")?.stringValue == id
     else { return nil }
   }
 
@@ -56,6 +54,8 @@ package struct LocalHub: ForwardingConnection {
     let isWrite = request.method == .post
     switch send(HubCall(request, in: swarm), id: isWrite ? request.id ?? .random() : nil) {
     case .answer(let response)?: return try response.reading(operation.decode).value
+    // The hub has done nothing, and the regular client finds out whether its version is the cause.
+    case .problem(let problem)? where problem.isNotUnderstood: return try await base.run(operation)
     case .problem(let problem)? where !problem.isPassing || isWrite && problem.code == "outcome_unknown":
       guard let value = operation.recover(problem.error) else { throw problem.error }
       return value
