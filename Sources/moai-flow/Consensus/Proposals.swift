@@ -152,7 +152,7 @@ struct ProposalsShow: SwarmCommand {
     var lines = lines(of: status)
     if status.decision == nil, status.onApproval != [] {
       let changes = try await target.readingSwarm { try await $0.proposals.changes(of: id) }
-      for line in changes?.flatMap(\.lines) ?? [] { lines.add("diff", line) }
+      for line in changes.flatMap(\.lines) { lines.add("diff", line) }
     }
     try lines.write()
   }
