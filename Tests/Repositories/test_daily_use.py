@@ -132,7 +132,7 @@ class Commands(DailyUseTest):
         self.fail_task("1")
         self.assertRegex(self.ok("status"), r"3  Release  \(by failed task 1\)")
         self.assertIn('task 1 "Stripe webhook", which failed: "STRIPE_SECRET', self.ok("tasks", "show", "release"))
-        self.assertIn("run 'moai-flow tasks retry 1'", self.refused("tasks", "unassign", "2"))
+        self.assertIn("run 'moai-flow tasks retry 1'", self.refused("tasks", "claim", "--task", "2", "--agent", "ben"))
         self.assertIn("Stripe webhook", self.ok("search", "stripe_secret"))
         self.assertEqual(len(self.ok("tasks", "list", "--state", "failed").splitlines()), 1)
         self.ok("tasks", "retry", "3", "--note", "It is in .env")
