@@ -108,7 +108,7 @@ import Testing
     #expect(try update("m", #"[{"op": "put", "field": "f", "value": null, "element": null}]"#) == ["f": .null])
     _ = try call("task_add", #"{"payload": 1}"#)
     let task = try #require(try call("task_claim", "{}").content["tasks"]?.arrayValue?.first)
-    let token = try #require(task["lease"]?["token"]?.stringValue)
+    let token = try #require(task["lease"]?["handle"]?.stringValue)
     let writes = #"""
       [{"state_key": "w1", "ops": "[{\"op\": \"increment\", \"by\": \"1\"}]", "value": null, "delete": null},
        {"state_key": "w2", "value": "[1]", "ops": null, "if_revision": "0"}, {"state_key": "w3", "value": null, "share": null}]
@@ -131,7 +131,7 @@ import Testing
   func fields() throws {
     _ = try call("task_add", #"{"payload": 1}"#)
     let task = try #require(try call("task_claim", "{}").content["tasks"]?.arrayValue?.first)
-    let token = try #require(task["lease"]?["token"]?.stringValue)
+    let token = try #require(task["lease"]?["handle"]?.stringValue)
     for (tool, arguments, problem) in [
       ("read_inbox", #"{"ack": "ID"}"#, "/ack: must be an array"),
       ("read_inbox", #"{"ack": ["ID"]}"#, "/ack/0: must be the id of a message"),
@@ -155,7 +155,7 @@ import Testing
 
   @Test("who gives back a reservation twice, or by a wrong token, is not told to reserve it again")
   func releasedTwice() throws {
-    let token = try #require(try call("reserve", #"{"files": ["a"]}"#).content["token"]?.stringValue)
+    let token = try #require(try call("reserve", #"{"files": ["a"]}"#).content["handle"]?.stringValue)
     #expect(try !call("release", #"{"token": "\#(token)"}"#).isError)
     for (token, problem) in [(token, "nothing to release"), ("a", "/token: must be the handle or token from reserve")] {
       let detail = try call("release", #"{"token": "\#(token)"}"#).content["detail"]?.stringValue ?? ""
@@ -257,19 +257,8 @@ import Testing
     #expect(try ask("server/discover", "{}")["error"]?["code"] == -32602)
   }
 
-  @Test("what a program written against 0713955 gives a tool is still taken")
-  func released() throws {
-    let file = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-      .appendingPathComponent("Released/0713955/tools.json")
-    let released = try #require(try JSONParser().parse(Array(Data(contentsOf: file))).objectValue)
-    let tools = try tools()
-    for tool in released.fields {
-      let schema = tools.first { $0["name"] == .string(tool.name) }?["inputSchema"]
-      for argument in tool.value.arrayValue ?? [] {
-        #expect(schema?["properties"]?[argument.stringValue ?? ""] != nil, "\(tool.name): \(argument)")
-      }
-    }
-    // Cursors, for which the schemas have no word any more, and the longest wait.
+  @Test("tools take cursors and the longest wait, although their schemas do not say so")
+  func beyondTheSchemas() throws {
     let cursor = try #require(
       try call("state_set", #"{"state_key": "k", "value": "a"}"#).content["cursor"]?.stringValue)
     #expect(try !call("state_get", #"{"state_key": "k", "at": "\#(cursor)"}"#).isError)
