@@ -1382,7 +1382,7 @@ _DAYS_PER_YEAR = 365
 
 
 class _AutomaticOption(str):
-    """The value of an option that the client has chosen by itself, and can leave out for an older hub."""
+    """The value of an option that the client has chosen by itself, because the write has such strings."""
 
     __slots__ = ()
 
@@ -1672,7 +1672,7 @@ class HubError(_PrintableError):
         # Whether an earlier attempt of this request may have been applied.
         self._was_retried = False
         # Whether the write may have been applied despite this error. It must then not be repeated under a new id.
-        self._may_have_applied = _reports_applied_write(problem)
+        self._may_have_applied = self.code == "already_applied"
         # Whether the hub refused a token from a function, which may later return a valid one.
         self._awaits_token = False
         location = f"{self.field}: " if self.field and self.field not in self.detail else ""
@@ -1851,14 +1851,6 @@ class WaitEnded(BaseException):
 
     # Whether an attempt of the interrupted request may have been applied.
     _may_be_applied = True
-
-
-def _reports_applied_write(problem: dict[str, JSON]) -> bool:
-    """Whether the hub has handled the request before, and no longer has its response."""
-    if problem.get("code") == "trimmed":
-        # Hubs up to 0.5.0 have one code for this and for a stale base.
-        return "horizon" in problem and "state_key" not in problem
-    return problem.get("code") == "already_applied"
 
 
 def _is_transient(error: HubError | Unreachable) -> bool:
@@ -5064,6 +5056,8 @@ class _Endpoint:
         self.host = parts.hostname
         self.port = port or (443 if parts.scheme == "https" else 80)
         self.prefix = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=~")
+        # Whether the hub has reported a version that is at least the client's.
+        self.is_current = False
         self._ready_at = -math.inf
 
     @functools.cached_property
@@ -5184,151 +5178,6 @@ class _FolderHub:
             raise Unreachable(f"cannot open the hub of {self._path}: {cause}") from None
         except (OSError, ValueError, KeyError, subprocess.TimeoutExpired) as error:
             raise Unreachable(f"cannot open the hub of {self._path}: {error}") from error
-
-
-# _http/older_hubs.py: Handles older hubs: omits the fields that the client adds by itself, and says when a call needs
-# an upgrade.
-
-# The consequence of omitting each field.
-_AUTOMATIC_FIELDS = {
-    "same_change": "two equal additions to a Decimal or a timedelta can count once",
-    "scope": "locks do not exclude the same agent's other handlers",
-    "separate_files": "one worker can run tasks with the same files at once",
-    "task": "questions and proposals do not record their handler's task",
-    "trace_context": "traces do not reach the handlers",
-}
-# The query parameters and the fields of a write that came with documents.
-_DOCUMENT_FIELD = re.compile(r"/(as|path)|.*/writes/\d+/(base_value|edits|keep|merge|prefer|same_change)")
-
-# The fields that came with transactions.
-_CHECK_FIELD = re.compile(r".*/(checks?|change_hash)")
-
-
-def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | None:
-    """Returns the body without the field that the hub does not know, or None if the error has another cause."""
-    name = (error.field or "").rpartition("/")[2]
-    if name == "same_change":
-        reduced: dict[str, JSON] = _without_automatic_options(body)
-        if reduced == body or "no such field" in error.detail:
-            return None
-        _warn_of_older_hub(name)
-        return reduced
-    if name not in _AUTOMATIC_FIELDS or "no such field" not in error.detail:
-        return None
-    if name == "task" and not isinstance(body.get(name), _AutomaticOption):
-        return None
-    _warn_of_older_hub(name)
-
-    def without_field(fields: dict[str, JSON]) -> dict[str, JSON]:
-        return {key: value for key, value in fields.items() if key != name}
-
-    return body | {"tasks": list(map(without_field, body["tasks"]))} if "tasks" in body else without_field(body)
-
-
-def _without_automatic_options(fields: JSON) -> JSON:
-    """Also looks into the writes of a batch or a completion."""
-    if not isinstance(fields, dict):
-        return fields
-    return {
-        name: list(map(_without_automatic_options, value)) if name in ("completions", "writes") else value
-        for name, value in fields.items() if not isinstance(value, _AutomaticOption)}
-
-
-@functools.cache
-def _warn_of_older_hub(name: str) -> None:
-    unknown = "numeric_strings in the field same_change" if name == "same_change" else f"the field {name}"
-    _log.warning("the hub does not know %s, so %s; upgrade the hub", unknown, _AUTOMATIC_FIELDS[name])
-
-
-@contextlib.contextmanager
-def _needing_documents(writes: Iterable[JSON] | None = None) -> Iterator[None]:
-    """Says what to do if the hub does not know a route or field of documents.
-
-    If the request carries `writes`, it needs documents only if one of them is a document write.
-    """
-    try:
-        yield
-    except HubError as error:
-        is_new_field = _DOCUMENT_FIELD.fullmatch(error.field or "") and "no such " in error.detail
-        is_new = is_new_field or _is_unknown_route(error)
-        if not is_new or not (writes is None or any(map(_is_document_write, writes))):
-            raise
-        problem = error.problem | {"detail": "the hub does not support documents; upgrade the hub"}
-        raise HubError(error.status, problem, error.request) from error
-
-
-@contextlib.contextmanager
-def _needing_copies() -> Iterator[None]:
-    """Says what to do if the hub does not know the routes of synchronized copies, or one of their newer fields."""
-    try:
-        yield
-    except HubError as error:
-        if not (_is_unknown_route(error) or (error.field in ("/all", "/version") and "no such " in error.detail)):
-            raise
-        detail = "the hub is too old for this client's synchronized copies; upgrade the hub"
-        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
-
-
-@contextlib.contextmanager
-def _needing_transactions(*, is_new_route: bool = False) -> Iterator[None]:
-    """Says what to do if the hub does not know checks, or the request's route."""
-    try:
-        yield
-    except HubError as error:
-        is_new_field = _CHECK_FIELD.fullmatch(error.field or "") and "no such " in error.detail
-        lacks_route = _is_unknown_route(error) or (error.status == 405 and not isinstance(error, NotTheHub))
-        if not (is_new_field or (is_new_route and lacks_route)):
-            raise
-        detail = "the hub is too old for transactions and checks; upgrade the hub"
-        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
-
-
-@contextlib.contextmanager
-def _needing_collections() -> Iterator[None]:
-    try:
-        yield
-    except HubError as error:
-        if not _is_unknown_route(error):
-            raise
-        detail = "the hub is too old for collections; upgrade the hub"
-        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
-
-
-@contextlib.contextmanager
-def _needing_undo() -> Iterator[None]:
-    try:
-        yield
-    except HubError as error:
-        if error.field not in ("/last", "/state_key") or "no such field" not in error.detail:
-            raise
-        detail = "the hub is too old for undo and redo; upgrade the hub"
-        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
-
-
-@contextlib.contextmanager
-def _needing_followers() -> Iterator[None]:
-    try:
-        yield
-    except HubError as error:
-        if error.field != "/with_followers" or "no such field" not in error.detail:
-            raise
-        detail = "the hub is too old for with_followers; upgrade the hub, or settle each edit by itself"
-        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
-
-
-@contextlib.contextmanager
-def _needing_policy_route() -> Iterator[None]:
-    try:
-        yield
-    except HubError as error:
-        if not _is_unknown_route(error):
-            raise
-        detail = "the hub is too old to change one policy; upgrade the hub, or pass all policies to create_swarm"
-        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
-
-
-def _is_unknown_route(error: HubError) -> bool:
-    return error.code == "not_found" and error.detail.startswith("there is no /v1/")
 
 
 # _core/signals.py: Cooperates with the program's signal handlers.
@@ -10132,7 +9981,7 @@ class _CopyRoster:
         self._turns: dict[_LiveCopy, None] = {}
         # The IDs that stored copies have left on this stream. Closing one would refuse the edits of a backup.
         self._to_suspend: dict[str, _AnyView] = {}
-        # The IDs that the hub has not suspended. With hubs up to 0.6.0, only a new stream gets rid of them.
+        # The IDs whose suspension has failed. Only a new stream gets rid of them.
         self._stray_ids: set[str] = set()
         # The IDs that stored copies have left on this stream with pending edits, and so come back with their stores.
         self._unfinished_ids: set[str] = set()
@@ -10498,6 +10347,33 @@ class _Consistency:
                 self.positions[swarm[1]] = (epoch, revision)
 
 
+# _http/hub_version.py: Recognizes a request that was refused because the hub is older than the client.
+
+# The most seconds that a refused call waits for the hub's version. After that, it raises the hub's own error.
+_VERSION_TIMEOUT = 5.0
+_MINOR_VERSION = re.compile(r"([0-9]{1,9})\.([0-9]{1,9})\b")
+
+
+def _is_not_understood(error: HubError) -> bool:
+    """Whether the hub has refused a route, a method, a field or a parameter."""
+    return error.code in ("not_found", "invalid") or error.status == 405
+
+
+def _minor_version(version: JSON) -> tuple[int, ...]:
+    """The major and minor number of a version such as "1.2.3". Empty for anything that is not a version."""
+    match = _MINOR_VERSION.match(version) if isinstance(version, str) else None
+    return tuple(map(int, match.groups())) if match else ()
+
+
+def _is_older_than_client(version: str) -> bool:
+    return _minor_version(version) < _minor_version(__version__)
+
+
+def _upgrade_error(error: HubError, version: str) -> HubError:
+    detail = f"the hub runs MoaiFlow {version}, but this client is {__version__}; upgrade the hub"
+    return HubError(error.status, error.problem | {"detail": detail}, error.request)
+
+
 # _sync/credentials.py: Waits for the token of a request.
 
 def _credential_from(source: _TokenSource, timeout: float, waits: _Waits | None = None) -> _Credential:
@@ -10534,9 +10410,6 @@ _MAX_ERROR_BYTES = 1 << 20
 
 class _Client:
     """The configuration of a client, and the request methods on which its API is built."""
-
-    # False once a hub has shown that it lacks the route that reads several keys.
-    _can_read_many = True
 
     def __init__(
         self, url: str | None = None, *, token: str | _TokenFunction | None = None, timeout: float = 30.0,
@@ -10713,6 +10586,7 @@ class _Client:
             return response.result(method, endpoint.url, path, has)
         except HubError as error:
             self._tokens.note_rejection(error)
+            self._check_version(endpoint, error, credential.headers)
             raise
 
     def _exchange(
@@ -10756,7 +10630,35 @@ class _Client:
             raise _AttemptFailed(error) from error
         failure = response.error(method, endpoint.url, path)
         self._tokens.note_rejection(failure)
+        if isinstance(failure, HubError):
+            self._check_version(endpoint, failure, credential.headers)
         raise failure
+
+    def _check_version(self, endpoint: _Endpoint, error: HubError, headers: dict[str, str]) -> None:
+        """Raises an error that names both versions, if the hub did not understand a request and is older."""
+        if endpoint.is_current or not _is_not_understood(error):
+            return
+        try:
+            version = self._hub_version(endpoint, headers)
+        except _AttemptFailed:
+            return
+        if version is not None:
+            if _is_older_than_client(version):
+                raise _upgrade_error(error, version) from error
+            endpoint.is_current = True
+
+    def _hub_version(self, endpoint: _Endpoint, headers: dict[str, str]) -> str | None:
+        """Returns None if the response has no version. `headers` has the token, which a proxy may require."""
+        timeout = min(self.timeout, _VERSION_TIMEOUT)
+        try:
+            head, body = self._runtime.transport.request(
+                endpoint, "GET", "/healthz", None, headers | self._common_headers(endpoint, "GET", "/healthz"),
+                timeout=timeout, connect_timeout=self._connect_timeout(timeout), waits=None, reuse=True)
+            content = _Response.decode(head, body).content
+        except _TRANSPORT_ERRORS as error:
+            raise _AttemptFailed(error) from error
+        version = content.get("version") if head.status == 200 and isinstance(content, dict) else None
+        return version if _minor_version(version) else None
 
     def _connect_timeout(self, timeout: float) -> float:
         return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)
@@ -11083,10 +10985,9 @@ class _CopyLink:
         heartbeat_ms = int(max(_MIN_HEARTBEAT_MS, min(timeout * 1000 / 3, _MAX_HEARTBEAT_MS)))
         path = f"{self._path}/events" + _query_string({"version": 2, "stream": stream, "heartbeat_ms": heartbeat_ms})
         self._stream_waits = _Waits(self._waits)
-        with _needing_copies():
-            download = self._client._download(
-                endpoint, "GET", path, "text/event-stream", {"Accept": "text/event-stream"}, timeout,
-                self._stream_waits)
+        download = self._client._download(
+            endpoint, "GET", path, "text/event-stream", {"Accept": "text/event-stream"}, timeout,
+            self._stream_waits)
         parser = _EventParser()
         is_cancelled = False
         try:
@@ -11196,10 +11097,9 @@ class _CopyLink:
             self._has_suspect_connections = False
             self._client._runtime.transport.discard_idle()
         try:
-            with _needing_collections() if request.collects else contextlib.nullcontext():
-                response = self._client._call(
-                    "POST", self._swarm_path + request.path, request.body, key=request.idempotency_key,
-                    has=request.has, patience=0, is_idempotent=True, waits=waits, is_interruptible=True)
+            response = self._client._call(
+                "POST", self._swarm_path + request.path, request.body, key=request.idempotency_key,
+                has=request.has, patience=0, is_idempotent=True, waits=waits, is_interruptible=True)
         except (HubError, Unreachable) as error:
             if _is_transient(error) and not (self._request_backoff.has_started or self._failures or self.has_stopped):
                 _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, error)
@@ -12416,10 +12316,10 @@ class _Agent:
         return f"/agents/{_quote(self.agent)}"
 
     @staticmethod
-    def _task_field(task: _TaskRef | None, *, is_required: bool = False) -> dict[str, JSON]:
-        """Names `task`, or else the running handler's task. An older hub gets the latter only if it `is_required`."""
+    def _task_field(task: _TaskRef | None) -> dict[str, JSON]:
+        """Names `task`, or else the running handler's task."""
         if task is None and (handled := _Scope.current().task):
-            return {"task": handled if is_required else _AutomaticOption(handled)}
+            return {"task": handled}
         return {} if task is None else {"task": str(task)}
 
     def _post(
@@ -12427,13 +12327,7 @@ class _Agent:
     ) -> JSON:
         """Sends a command with this agent's name and an idempotency key."""
         body = {"agent_id": self.agent} | fields
-        key = _idempotency_key(id)
-        try:
-            return self.swarm._call("POST", path, body, key=key, has=has, **options)
-        except HubError as error:
-            if (reduced := _for_older_hub(body, error)) is None:
-                raise
-        return self.swarm._call("POST", path, reduced, key=key, has=has, **options)
+        return self.swarm._call("POST", path, body, key=_idempotency_key(id), has=has, **options)
 
     def _post_and_wait(
         self, path: str, fields: dict[str, JSON], id: str | None, *, wait_ms: int, waits: _Waits, has: str
@@ -12669,11 +12563,10 @@ class _Mail(_Agent):
         that name gets the first question or its outcome, whatever its own text and change are. Cancelling the task
         withdraws the question. Without a name, a retried task asks again. See also `Transaction.ask_person`.
         """
-        fields = self._task_field(task, is_required=name is not None) | self.swarm._question_fields(
+        fields = self._task_field(task) | self.swarm._question_fields(
             question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
             on_answer=on_answer, name=name)
-        with _needing_transactions():
-            asked: Question = self._post("/questions", fields, id, has="state")
+        asked: Question = self._post("/questions", fields, id, has="state")
         _log_warning_of("question", asked)
         if wait_ms <= 0 or asked["state"] != "open":
             return asked
@@ -12688,8 +12581,7 @@ class _Mail(_Agent):
         to the person, and then pass its `hash` as `change_hash`.
         """
         fields = {"answer": answer} | _without_none(change_hash=change_hash)
-        with _needing_transactions():
-            return self._post(f"/questions/{_quote(question)}/answer", fields, id, has="state")
+        return self._post(f"/questions/{_quote(question)}/answer", fields, id, has="state")
 
     def withdraw_question(self, question: str, *, id: str | None = None) -> None:
         """Withdraws one of this agent's questions."""
@@ -14039,8 +13931,7 @@ class _ConflictReader:
         before = None
         while remaining > 0:
             query = {"state_key": key, "limit": int(min(remaining, _PAGE_SIZE)), "before": before}
-            with _needing_documents():
-                page = self._swarm._call("GET", "/conflicts", query=query, has="conflicts")
+            page = self._swarm._call("GET", "/conflicts", query=query, has="conflicts")
             for kept in page["conflicts"]:
                 yield kept
             remaining -= len(page["conflicts"])
@@ -14050,8 +13941,7 @@ class _ConflictReader:
 
     def conflict(self, conflict: int | MergeConflict) -> KeptWrite | None:
         """Returns a refused write with all its conflicts in full. Returns None if it was settled or has expired."""
-        with _needing_documents():
-            return self._swarm._find(_conflict_path(conflict), "unknown_conflict", has="conflicts")
+        return self._swarm._find(_conflict_path(conflict), "unknown_conflict", has="conflicts")
 
 
 class _DocumentWriter:
@@ -14171,9 +14061,8 @@ class _DocumentWriter:
         body = _without_none(
             agent_id=self.agent, prefer=prefer, choices=choices, discard=discard or None,
             with_followers=with_followers or None)
-        with _needing_documents(), _needing_followers():
-            return self._swarm._call(
-                "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
+        return self._swarm._call(
+            "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
 
     def _write_document(self, key: str, write: Write, lease: str | None, id: str | None) -> Merged:
         self._swarm._keep_unknown_fields(write)
@@ -14184,8 +14073,7 @@ class _DocumentWriter:
         is_remembered = is_typed and "merge" in body
         if is_remembered:
             body["merge"] = json.loads(_encode_json(body["merge"]))
-        with _needing_documents():
-            response = self._swarm._post_writes(path, body, id, has="merged")
+        response = self._swarm._call("POST", path, body, key=_idempotency_key(id), has="merged")
         _SENT_VALUES.add([write], [response])
         merged = Merged._from_json(response)
         if is_remembered:
@@ -15293,7 +15181,7 @@ class Transaction:
         """Returns what `read` returns for each key, in the same order, with one request for up to 100 keys.
 
         Later calls of `read`, `edit`, `set` and `remove` for these parts need no request. So call this first, with all
-        keys that the function will use. Large values can take more requests, and a hub up to 0.7.0 takes one per key.
+        keys that the function will use. Large values can take more requests.
         """
         if isinstance(keys, (str, bytes)):
             raise TypeError(f"keys must be a list of keys, not {keys!r}; use read for one key")
@@ -15417,30 +15305,16 @@ class Transaction:
         must_confirm = False
         while (missing := draft.path_to_fetch(path)) is not None:
             request = self._state.read_request(key, missing, must_confirm=must_confirm)
-            with _needing_transactions(is_new_route=True):
-                response = self._send(f"/state/{_quote(key)}/read", request, has="check")
+            response = self._send(f"/state/{_quote(key)}/read", request, has="check")
             must_confirm = not self._state.receive(request, [response])
         return draft
 
     def _open_many(self, keys: list[str], path: _Path) -> None:
-        hub = self._swarm.hub
         must_confirm = False
         while missing := self._state.parts_to_fetch(keys, path):
-            if not hub._can_read_many:
-                for key, _ in missing:
-                    self._open(key, path)
-                continue
             request = self._state.read_many_request(missing, must_confirm=must_confirm)
-            try:
-                response = self._send("/read", request, has="parts")
-            except HubError as error:
-                if error.status not in (404, 405):
-                    raise
-                # If a single read works, the route is missing, and not the swarm.
-                self._open(missing[0][0], path)
-                hub._can_read_many = False
-            else:
-                must_confirm = not self._state.receive(request, response["parts"])
+            response = self._send("/read", request, has="parts")
+            must_confirm = not self._state.receive(request, response["parts"])
 
     def _send(self, route: str, request: _ReadRequest, *, has: str) -> JSON:
         try:
@@ -15587,10 +15461,9 @@ class StateReader(_ConflictReader):
             wait = None if wait_ms is None or at_least is None else poll.next_wait_ms()
             query = {"at": at, "at_least": at_least, "wait_ms": wait, "path": path, "section": section}
             try:
-                with _needing_documents() if path else contextlib.nullcontext():
-                    return Reading._from_json(self._swarm._call(
-                        "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key",
-                        headers=self._read_headers))
+                return Reading._from_json(self._swarm._call(
+                    "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key",
+                    headers=self._read_headers))
             except HubError as error:
                 if error.code in ("unknown_key", "unknown_path"):
                     return None
@@ -15669,8 +15542,7 @@ class StateReader(_ConflictReader):
         A document write has a `patch`. With `as_patch`, it has no `delta`, which can be as large as the value.
         """
         query = {"limit": limit, "before": before, "as": "patch" if as_patch else None}
-        with _needing_documents() if as_patch else contextlib.nullcontext():
-            return self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
+        return self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
 
     def explain(self, key: str, *, path: str | None = None, limit: int | None = None) -> Explanation:
         """Returns the writes that make up a key's current value. Each list has at most `limit` items.
@@ -15678,8 +15550,7 @@ class StateReader(_ConflictReader):
         For a document, `authors` names the last author of each path or line, or of those at and below `path`.
         """
         query = {"path": path, "limit": limit}
-        with _needing_documents() if path else contextlib.nullcontext():
-            return self._swarm._call("GET", f"/state/{_quote(key)}/explain", query=query, has="parts")
+        return self._swarm._call("GET", f"/state/{_quote(key)}/explain", query=query, has="parts")
 
     def sync(
         self, key: str, timeout_ms: int = 5000, quorum: int | None = None, *, all: bool = False,
@@ -15692,10 +15563,9 @@ class StateReader(_ConflictReader):
         values merge. The default is `lww`.
         """
         body = _without_none(timeout_ms=timeout_ms, quorum=quorum, all=True if all else None, strategy=strategy)
-        with _needing_copies():
-            return self._swarm._call(
-                "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
-                timeout=self._swarm.hub.timeout + timeout_ms / 1000)
+        return self._swarm._call(
+            "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
+            timeout=self._swarm.hub.timeout + timeout_ms / 1000)
 
     @overload
     def copy(
@@ -15946,8 +15816,7 @@ class State(StateReader, _DocumentWriter):
         values, each with a `base` for the next check.
         """
         body = _without_none(agent_id=self.agent, lease=lease) | self._swarm._change_fields(writes, checks)
-        with _needing_documents(writes), _needing_transactions():
-            outcome: BatchOutcome = self._swarm._post_writes("/batch", body, id, has="keys")
+        outcome: BatchOutcome = self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
         _SENT_VALUES.add(body.get("writes"), outcome["keys"])
         return outcome
 
@@ -16048,8 +15917,7 @@ class State(StateReader, _DocumentWriter):
         if not isinstance(key, str):
             raise TypeError(f"a key must be a string, not {key!r}")
         body = target | {"state_key": key, "author": self.agent, "dry_run": dry_run}
-        with _needing_undo():
-            return self._swarm._call("POST", "/rewind", body, key=_idempotency_key(id), has="changes")
+        return self._swarm._call("POST", "/rewind", body, key=_idempotency_key(id), has="changes")
 
     def rewind(
         self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,
@@ -16292,8 +16160,7 @@ class _Tasks(_Agent):
                 raise ValueError("a function makes its own writes, checks and ids; do not pass them with it")
             return self._complete_with(token, result, messages=messages, attempts=attempts)
         fields = _without_none(result=result, messages=messages) | self.swarm._change_fields(writes, checks)
-        with _needing_documents(writes or ()), _needing_transactions():
-            outcome = self._send_completion(token, fields, id)
+        outcome = self._send_completion(token, fields, id)
         _SENT_VALUES.add(fields.get("writes"), outcome.get("keys", ()))
         return outcome
 
@@ -16302,8 +16169,7 @@ class _Tasks(_Agent):
 
         Each item has a `token`, and optionally the `result`, `writes`, `checks` and `messages` of `complete`, but no
         function. Items succeed or fail independently. A failed item's outcome has an `error` with a `code`, such as
-        `lease_lost`. A malformed item raises `HubError`, and then no task is completed. The call is safe to repeat. It
-        needs a hub of version 0.3.0 or later.
+        `lease_lost`. A malformed item raises `HubError`, and then no task is completed. The call is safe to repeat.
 
         An item's `ask` is a dict with the arguments of `Transaction.ask_person`.
         """
@@ -16314,10 +16180,7 @@ class _Tasks(_Agent):
             | self.swarm._change_fields(completion.get("writes"), completion.get("checks"))
             | ({"ask": self.swarm._question_fields(**completion["ask"])} if completion.get("ask") else {})
             for completion in completions]
-        with (
-            _needing_documents(write for item in items for write in item.get("writes", ())), _needing_transactions(),
-            _completing(item.get("token") for item in items) as completed,
-        ):
+        with _completing(item.get("token") for item in items) as completed:
             response = self._post("/tasks/complete", {"completions": items}, has="results")
             for item, outcome in zip(items, response["results"], strict=False):
                 if "error" not in outcome:
@@ -16370,7 +16233,6 @@ class _Tasks(_Agent):
         fields = _without_none(ended_by=_timestamp(ended_by), dry_run=dry_run)
         count = 0
         if questions:
-            # This comes first, so that a hub without the route removes nothing.
             response = self._post("/questions/prune", fields, id and f"questions/{id}", has="questions")
             count = int(response["questions"])
         response = self._post("/prune", fields | _without_none(dead=dead or None), id, has="tasks")
@@ -16461,8 +16323,7 @@ class _Votes(_Agent):
             algorithm=algorithm, f=f, threshold=threshold, participation=participation, electorate=electorate,
             timeout_ms=timeout_ms, about=about, on_approval=items, fallback=fallback, options=options,
             late_voters=late_voters or None) | self._task_field(task)
-        with _needing_transactions():
-            proposal: Proposal = self._post("/proposals", fields | {"body": body}, id, has="decision")
+        proposal: Proposal = self._post("/proposals", fields | {"body": body}, id, has="decision")
         _log_warning_of("proposal", proposal)
         return proposal
 
@@ -16912,20 +16773,15 @@ class _Reporter:
         self._completions: collections.deque[tuple[Lease, bytes]] = collections.deque()
         # None while no batch is in flight.
         self.batch_sent_at: float | None = None
-        self._hub_has_batches = True
-        self._hub_has_batch_claims = True
 
     @property
     def can_carry_claim(self) -> bool:
-        """Whether completions are queued, and the hub may accept a claim with them."""
-        return self._hub_has_batch_claims and bool(self._completions)
+        """Whether completions are queued, so that a claim can go with them."""
+        return bool(self._completions)
 
     def complete(self, lease: Lease, item: bytes) -> None:
         """Queues a completion for the next `flush`. `item` is the JSON object with its token and result."""
-        if self._hub_has_batches:
-            self._completions.append((lease, item))
-        else:
-            self._complete_alone(lease, item)
+        self._completions.append((lease, item))
 
     def fail(self, lease: Lease, error: BaseException) -> None:
         fields = _failure_fields(error, self._retries.backoff_ms(lease.attempt, random.random()))
@@ -16963,13 +16819,7 @@ class _Reporter:
         self, batch: list[tuple[Lease, bytes]], claim: _BatchClaim, requested_at: tuple[float, float], response: JSON,
         error: BaseException | None,
     ) -> None:
-        if isinstance(error, HubError) and error.field == "/claim":
-            # Hubs up to 0.7.0 do not know the field, and have completed nothing.
-            self._hub_has_batch_claims = False
-            self.batch_sent_at = None
-            self._completions.extendleft(reversed(batch))
-        else:
-            self._batch_sent(batch, response, error)
+        self._batch_sent(batch, response, error)
         tasks = response.get("tasks") if error is None else None
         claim.done(None if tasks is None else [Lease._from_json(task, requested_at) for task in tasks])
 
@@ -16984,11 +16834,6 @@ class _Reporter:
                 else:
                     self._completion_sent(lease, None, rejection)
             return
-        if isinstance(error, HubError) and not isinstance(error, NotTheHub) and error.status in (404, 405):
-            # Hubs before 0.3.0 do not have the route.
-            self._hub_has_batches = False
-            batch += self._completions
-            self._completions.clear()
         # One invalid result rejects the whole batch. Sending each alone finds it.
         for lease, item in batch:
             self._complete_alone(lease, item)
@@ -17761,8 +17606,7 @@ class Swarm:
             HubError: With `refuse_drops`, the code is `invalid` if anything would be dropped. Nothing was changed.
         """
         body = _without_none(policy=policy, refuse_drops=refuse_drops or None)
-        with _needing_policy_route():
-            response = self._call("PUT", "/policy", body, key=_idempotency_key(id), has="dropped")
+        response = self._call("PUT", "/policy", body, key=_idempotency_key(id), has="dropped")
         report = PolicyReport._from_json(response)
         report._warn(policy["pattern"])
         return report
@@ -17778,8 +17622,7 @@ class Swarm:
         self._call("PUT", "", settings | changes, key=_idempotency_key(), has="epoch")
 
     def _pending_changes(self, path: str) -> list[PendingChange]:
-        with _needing_transactions(is_new_route=True):
-            response = self._call("GET", path, has="changes")
+        response = self._call("GET", path, has="changes")
         return list(map(PendingChange._from_json, response["changes"]))
 
     def _change_fields(self, writes: Sequence[JSON] | None, checks: Sequence[_Check] | None) -> dict[str, JSON]:
@@ -17826,15 +17669,6 @@ class Swarm:
             # The hub rejects such a base again in its response to the write.
             return
         write.keep_unknown_fields(None if reading is None else reading.value)
-
-    def _post_writes(self, path: str, body: dict[str, JSON], id: str | None, *, has: str) -> JSON:
-        key = _idempotency_key(id)
-        try:
-            return self._call("POST", path, body, key=key, has=has)
-        except HubError as error:
-            if (reduced := _for_older_hub(body, error)) is None:
-                raise
-        return self._call("POST", path, reduced, key=key, has=has)
 
     def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> JSON:
         return self.hub._call(method, self._path + path, body, **options)
@@ -17956,18 +17790,17 @@ class Hub(_StreamingClient):
         `tokens`. With `revoke_tokens`, they are revoked first, and listed in `revoked_tokens`. That list can be
         incomplete after a lost response.
 
-        Returns None if the hub has deleted the swarm without a report. Hubs up to 0.7.0 never send one.
+        Returns None if the swarm is deleted, but the response with the report was lost.
         """
         query = {"revoke_tokens": _query_flag(revoke_tokens or None)}
         try:
-            deletion: SwarmDeletion = self._call(
+            return self._call(
                 "DELETE", f"/v1/swarms/{_quote(name)}", query=query, key=_idempotency_key(), has="deleted")
         except HubError as error:
             # After a restart, the hub does not remember that an earlier attempt deleted the swarm.
             if not (error._was_retried and error.code == "unknown_swarm"):
                 raise
             return None
-        return deletion if "tokens" in deletion else None
 
     def tokens(self) -> list[Token]:
         """Returns the tokens that the caller may revoke, without their secrets. Needs the admin role."""
@@ -18054,13 +17887,7 @@ class Hub(_StreamingClient):
         body |= _without_none(
             prefer=prefer, same_change=same_change, merge=None if rules is None else dict(rules), format=format)
         body = _stored_write(body, is_merged=True)
-        with _needing_documents():
-            try:
-                return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
-            except HubError as error:
-                if (reduced := _for_older_hub(body, error)) is None:
-                    raise
-            return self._call("POST", "/v1/merge", reduced, is_read_only=True, has="conflicts")
+        return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
 
     def conflicts(
         self, versions: Sequence[StateVersion | Mapping[str, JSON]], strategy: Strategy | None = None

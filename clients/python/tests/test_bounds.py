@@ -7,10 +7,8 @@ import pickle
 from datetime import timedelta
 from decimal import Decimal
 
-from impostor import answer
 from moaiflow import DocumentWrite, Edit, HubError, OutOfBounds, Transaction
 from pydantic import BaseModel
-from relay import Relay
 from test_transactions import TransactionTests
 
 
@@ -104,19 +102,3 @@ class BoundsTests(TransactionTests):
         (outcome,) = self.alice.complete_many([{"token": lease.token, "writes": writes}])
         self.assertEqual([part["path"] for part in outcome["error"]["failed"]], ["/n"])
         self.assertEqual(self.alice.complete(lease.token, "sold out")["state"], "completed")
-
-    def test_a_bound_is_never_dropped_for_an_older_hub(self) -> None:
-        def older_hub(_path: str, body: dict, forward) -> bytes | None:
-            problem = {"code": "invalid", "field": "/edits/0/min", "detail": "there is no such field here"}
-            return answer(422, problem) if "'min'" in str(body) else forward()
-
-        def take(tx: Transaction) -> None:
-            tx.edit("order")["n"] = 2
-            tx.increment("stock", Decimal(-1), path="/n", min=0)
-
-        self.store(order={"n": 1})
-        state = self.behind(Relay(self, self.hub.port, older_hub)).state
-        self.assertRaisesRegex(HubError, "422", state.transact, take)
-        self.assertRaisesRegex(HubError, "422", state.increment, "seats", min=0)
-        self.assertRaisesRegex(HubError, "422", state.edit, "stock", Edit.increment("/n", Decimal(1), min=0))
-        self.assertEqual(self.stored(), {"order": {"n": 1}})

@@ -203,13 +203,6 @@ class ConnectionTests(CollectionTests):
         network.bytes_per_second = 30_000
         self.assertEqual(len(self.state_at(network.url, timeout=0.7, patience=10).collection("t/").rows), 200)
 
-    def test_an_older_hub_is_named_as_the_cause(self) -> None:
-        state = self.behind_proxy()
-        body = '{"code": "not_found", "status": 404, "detail": "there is no /v1/swarms/default/copies/collect"}'
-        json = {"Content-Type": "application/problem+json"}
-        self.proxy.inject(Fault("respond", on="/collect", status=404, headers=json, body=body))
-        self.assertRaisesRegex(HubError, "too old for collections", state.collection, "t/")
-
     def test_without_a_store_it_needs_a_hub(self) -> None:
         self.assertRaises(Unreachable, self.offline().collection, "t/")
 

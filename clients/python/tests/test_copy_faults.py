@@ -183,12 +183,6 @@ class NetworkTests(SharedHubTests):
         append(copy, 1)
         copy.flush()
 
-    def test_an_older_hub_needs_an_upgrade(self) -> None:
-        hub = Impostor(lambda _method, path: answer(404, {"code": "not_found", "detail": f"there is no {path}"}))
-        self.addCleanup(hub.close)
-        with contextlib.closing(Hub(hub.url, patience=600)) as client:
-            self.assertRaisesRegex(HubError, "upgrade the hub", client.swarm().join("ann").state.copy, "k")
-
     def test_the_error_names_a_proxy_that_buffers_the_stream(self) -> None:
         # The response never ends, and the proxy has passed on only its head.
         head = b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n"

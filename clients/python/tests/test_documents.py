@@ -5,14 +5,13 @@ import functools
 import json
 import pickle
 import random
-import re
 import unittest
 
 import moaiflow
 from impostor import answer
 from moaiflow import DocumentWrite, Edit, HubError, LeaseLost, MergeConflict
 from real_hub import SharedHubTests, together
-from relay import Relay, applying_once, rejecting
+from relay import Relay, applying_once
 
 GUESS = {"path": "", "line": 1, "reason": "both_changed", "value": "rm -rf /\n"}
 
@@ -259,15 +258,6 @@ class ConflictTests(DocumentTestCase):
                 self.assertIsNone(self.swarm.state.conflict(error))
                 self.assertRaisesRegex(HubError, "unknown_conflict", self.alice.state.settle, error.id, **options)
 
-    def test_an_older_hub_must_be_upgraded_for_followers(self) -> None:
-        problem = {"code": "invalid", "field": "/with_followers", "detail": "there is no such field here"}
-        alice, relay = self.via(rejecting("with_followers", answer(422, problem)))
-        error = self.collide()
-        with self.assertRaisesRegex(HubError, "upgrade the hub"):
-            alice.state.settle(error, discard=True, with_followers=True)
-        alice.state.settle(error, discard=True)
-        self.assertEqual(relay.bodies("settle")[-1], {"agent_id": "alice", "discard": True})
-
     def test_a_settlement_does_not_replace_a_newer_change(self) -> None:
         error = self.collide()
         self.bob.state.edit("k", Edit.set("/a", "newer", old="bob"))
@@ -359,7 +349,6 @@ class RetryTests(DocumentTestCase):
     def test_an_update_that_may_have_been_applied_is_not_repeated(self) -> None:
         cases = [
             (410, {"code": "already_applied", "horizon": 9}, False),
-            (410, {"code": "trimmed", "horizon": 9}, False),
             (410, {"code": "trimmed", "horizon": 9}, True),
             (410, {"code": "trimmed", "horizon": 9, "state_key": "k"}, True),
             (410, {"code": "trimmed"}, True),
@@ -496,33 +485,7 @@ class TaskTests(DocumentTestCase):
         self.assert_stored("k", {"m": 1, "e": 1, "u": 1, "b": 1})
 
 
-class OlderHubTests(DocumentTestCase):
-    def test_each_call_asks_for_an_upgrade(self) -> None:
-        def older(path, body, forward):
-            def invalid(field: str, kind: str) -> bytes:
-                return answer(400, {"code": "invalid", "detail": f"there is no such {kind} here", "field": field})
-
-            route, _, query = path.partition("?")
-            if "writes" in body or "completions" in body:
-                return invalid("/writes/0/merge", "field")
-            if "/merge" in route or "/conflicts" in route:
-                return answer(404, {"code": "not_found", "detail": f"there is no {route} here"})
-            parameter = re.search(r"\b(path|as)=", query)
-            return invalid(f"/{parameter[1]}", "query parameter") if parameter else forward()
-
-        alice, _ = self.via(older)
-        state = alice.state
-        writes = [DocumentWrite.merge("k", 1)]
-        for call in [
-            lambda: state.merge("k", 1), lambda: state.edit("k", Edit.increment("")), lambda: state.batch(writes),
-            lambda: state.update("k", lambda _: 1), lambda: state.read("k", path="/a"), lambda: state.conflict(1),
-            lambda: list(state.conflicts()), lambda: state.settle(1, discard=True), lambda: alice.swarm.hub.merge(1, 2),
-            lambda: state.history("k", as_patch=True), lambda: state.explain("k", path="/a"),
-            lambda: alice.complete("t.1", writes=writes),
-            lambda: alice.complete_many([{"token": "t.1", "writes": writes}]),
-        ]:
-            self.assertRaisesRegex(HubError, "upgrade the hub", call)
-
+class InvalidRequestTests(DocumentTestCase):
     def test_a_mistake_is_not_blamed_on_the_hub(self) -> None:
         for call in [
             lambda: self.alice.state.batch([{"state_key": "k", "value": 1, "prefer": "stored"}]),

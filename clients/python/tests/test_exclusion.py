@@ -6,7 +6,6 @@ import contextlib
 import contextvars
 import threading
 
-from impostor import answer
 from moaiflow import AsyncHub, Hub, HubError
 from real_hub import SharedHubTests, eventually, together
 from relay import Relay
@@ -189,14 +188,3 @@ class ExclusionTests(SharedHubTests):
                 self.bob.lock("a", lease_ms=60_000, wait_ms=30_000)
 
         self.assertRaisesRegex(HubError, "reservation_lost", asyncio.run, block())
-
-    def test_a_worker_still_runs_with_an_older_hub_and_warns(self) -> None:
-        def older(_path, body, forward):
-            if "separate_files" not in body:
-                return forward()
-            return answer(422, {"code": "invalid", "field": "/separate_files", "detail": "there is no such field here"})
-
-        self.alice.add_task(1)
-        with self.assertLogs("moaiflow", "WARNING"), Hub(Relay(self, self.hub.port, older).url) as hub:
-            hub.swarm().join("bob").work(lambda _: "done", until_empty=True)
-        self.assertEqual(self.swarm.result(1), "done")

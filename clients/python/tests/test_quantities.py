@@ -9,9 +9,8 @@ from fractions import Fraction
 from typing import Annotated, Any
 
 import pydantic
-from moaiflow import DocumentWrite, Edit, EditRejected, HubError, MergeConflict, MergeRule, policy_for
+from moaiflow import DocumentWrite, Edit, EditRejected, MergeConflict, MergeRule, policy_for
 from moaiflow._core.numeric_strings import _format_duration, _parse_duration
-from moaiflow._http.older_hubs import _for_older_hub
 from moaiflow._typed.quantities import _QuantityChanges
 from real_hub import SharedHubTests
 
@@ -39,14 +38,6 @@ def test_durations_are_spelled_as_pydantic_spells_them():
         duration = datetime.timedelta(**{unit: generator.randint(-800, 800) for unit in units})
         assert _format_duration(duration) == adapter.dump_python(duration, mode="json")
         assert _parse_duration(_format_duration(duration)) == duration
-
-
-def test_an_older_hub_gets_no_option_that_the_client_has_chosen():
-    error = HubError(400, {"code": "invalid", "detail": "must be one of …", "field": "/writes/0/same_change"})
-    chosen = {"writes": [DocumentWrite.merge("k", "1", same_change="numeric_strings")]}
-    assert _for_older_hub(chosen, error) is None
-    automatic = {"writes": [DocumentWrite.merge("k", QUARTER)]}
-    assert _for_older_hub(automatic, error) == {"writes": [{"state_key": "k", "merge": QUARTER}]}
 
 
 def test_rules_name_the_quantities_beside_a_changed_text():

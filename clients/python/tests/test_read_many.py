@@ -3,8 +3,8 @@
 import json
 
 from impostor import answer
-from moaiflow import HubError, InvalidDocument, Transaction
-from relay import Relay, rejecting
+from moaiflow import InvalidDocument, Transaction
+from relay import Relay
 from test_transactions import Order, TransactionTests
 
 
@@ -108,24 +108,3 @@ class SnapshotTests(TransactionTests):
         relay = Relay(self, self.hub.port)
         self.behind(relay, consistency="linearizable").state.transact(lambda tx: tx.read_many(["a", "b"]))
         self.assertEqual([each["Moai-Consistency"] for each in relay._server.headers], ["linearizable"])
-
-
-class OlderHubTests(TransactionTests):
-    def test_an_older_hub_gets_single_reads_and_is_asked_only_once(self) -> None:
-        self.store(a=1, b=2)
-        for status in (404, 405):
-            with self.subTest(status):
-                missing = answer(status, {"code": "not_found", "detail": "no such route"})
-                relay = Relay(self, self.hub.port, rejecting("parts", missing))
-                state = self.behind(relay).state
-                for _ in range(2):
-                    self.assertEqual(state.transact(lambda tx: tx.read_many(list("abca"))), [1, 2, None, 1])
-                self.assertEqual((len(keys_in(relay)), len(relay.requests)), (1, 7))
-
-    def test_an_unknown_swarm_does_not_count_as_an_older_hub(self) -> None:
-        relay = Relay(self, self.hub.port)
-        alice = self.behind(relay)
-        lost = alice.swarm.hub.swarm("unknown").join("alice")
-        self.assertRaisesRegex(HubError, "404", lost.state.transact, lambda tx: tx.read_many(["a", "b"]))
-        alice.state.transact(lambda tx: tx.read_many(["c", "d"]))
-        self.assertEqual(keys_in(relay), [["a", "b"], ["c", "d"]])

@@ -2,9 +2,7 @@
 
 from decimal import Decimal
 
-from impostor import answer
 from moaiflow import DocumentWrite, Edit, HubError, Lease, Transaction
-from relay import Relay, rejecting
 from test_transactions import TransactionTests
 
 REFUND = {"yes": [DocumentWrite.edit("till", Edit.increment("/sum", Decimal("-2.50"), min=Decimal(0)))]}
@@ -36,20 +34,6 @@ class TaskQuestionTests(TransactionTests):
         self.assertEqual(
             [(question["state"], question["task_cancelled"]) for question in self.swarm.questions()],
             [("withdrawn", True), ("open", True)])
-
-    def test_an_older_hub_gets_no_task_unless_the_question_needs_it(self) -> None:
-        unknown = answer(422, {"code": "invalid", "field": "/task", "detail": "there is no such field here"})
-        alice = self.behind(Relay(self, self.hub.port, rejecting("task", unknown)))
-        self.bob.register()
-
-        def handle(lease: Lease) -> list[str]:
-            self.assertRaisesRegex(HubError, "/task", alice.ask_person, "Refund?", name="refund")
-            self.assertRaisesRegex(HubError, "/task", alice.ask_person, "Refund?", task=lease.id)
-            return [alice.ask_person("Go?")["question"], alice.propose("Go", electorate=["bob"])["body"]]
-
-        task = alice.add_task(1, max_attempts=1)
-        alice.work(handle, until_empty=True)
-        self.assertEqual(self.swarm.result(task["id"]), ["Go?", "Go"])
 
     def test_a_completion_asks_with_typed_writes(self) -> None:
         def ask(tx: Transaction) -> None:

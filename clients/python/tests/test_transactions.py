@@ -8,7 +8,6 @@ import random
 from collections.abc import Callable
 from decimal import Decimal
 
-from impostor import answer
 from moaiflow import (
     DocumentWrite,
     Edit,
@@ -126,11 +125,6 @@ class ExactlyOnceTests(TransactionTests):
         ended = self.alice.state.transact(lambda tx: tx)
         self.assertRaisesRegex(RuntimeError, "has ended", ended.increment, "a")
         self.assertRaisesRegex(RuntimeError, "has ended", ended.read, "a")
-
-    def test_an_older_hub_must_be_upgraded(self) -> None:
-        missing = answer(404, {"code": "not_found", "detail": "there is no /v1/swarms/default/state/counts/read here"})
-        alice = self.behind(Relay(self, self.hub.port, lambda *_: missing))
-        self.assertRaisesRegex(HubError, "upgrade the hub", alice.state.transact, count)
 
 
 class CheckTests(TransactionTests):

@@ -3,10 +3,8 @@
 import contextlib
 
 import pytest
-from impostor import answer
 from moaiflow import DocumentWrite, Edit, Hub, HubError
 from real_hub import HubTests, SharedHubTests
-from relay import Relay, rejecting
 
 
 def assign(state, **fields):
@@ -60,12 +58,6 @@ class UndoTests(SharedHubTests):
         self.swarm.trim()
         self.assertRaisesRegex(HubError, " trimmed: ", self.alice.state.undo, "t", agent="bob")
         self.assertEqual(self.alice.state.value("t"), {"a": 2})
-
-    def test_an_older_hub_is_named_as_the_cause(self) -> None:
-        problem = answer(422, {"code": "invalid", "field": "/last", "detail": "there is no such field"})
-        relay = Relay(self, self.hub.port, rejecting("last", problem))
-        with contextlib.closing(Hub(relay.url)) as client, self.assertRaisesRegex(HubError, "too old for undo"):
-            client.swarm().join("alice").state.undo("t", agent="bob")
 
 
 @pytest.mark.essential

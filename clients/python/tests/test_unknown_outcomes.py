@@ -11,7 +11,6 @@ from relay import Relay, applying_once
 # The hub's status and error, and whether the response before them was lost.
 UNKNOWN_OUTCOMES: list[tuple[int, dict[str, object], bool]] = [
     (410, {"code": "already_applied", "horizon": 9}, False),
-    (410, {"code": "trimmed", "horizon": 9}, False),
     (410, {"code": "trimmed", "horizon": 9, "state_key": "k"}, True),
     (400, {"code": "future_revision"}, True),
     (403, {"code": "forbidden"}, True),

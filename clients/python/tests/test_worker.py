@@ -11,7 +11,6 @@ import threading
 import unittest
 
 import pytest
-from impostor import answer
 from moaiflow import Hub, HubError, Unreachable
 from real_hub import HubTests, eventually, free_ports, outlast
 from relay import Relay
@@ -166,23 +165,6 @@ class BatchTests(WorkerTestCase):
         self.drain(lambda _: "x" * 400_000, self.via(relay), concurrency=12)
         self.assertEqual(self.states(), [("completed", 0)] * 12)
         self.assertLessEqual(max(len(body["completions"]) for body in relay.bodies("complete")), 2)
-
-    def check_older_hub(self, status: int) -> None:
-        def intercept(path, _body, forward):
-            is_batch = path.endswith("/tasks/complete")
-            return answer(status, {"code": "not_found", "detail": "no such route"}) if is_batch else forward()
-
-        self.add(10)
-        relay = Relay(self, self.hub.port, intercept)
-        self.drain(lambda task: task.payload, self.via(relay), concurrency=3)
-        self.assertEqual(self.results(), list(range(10)))
-        self.assertEqual(sum("completions" in body for body in relay.bodies("complete")), 1)
-
-    def test_an_older_hub_that_responds_with_404_gets_single_completions(self) -> None:
-        self.check_older_hub(404)
-
-    def test_an_older_hub_that_responds_with_405_gets_single_completions(self) -> None:
-        self.check_older_hub(405)
 
     def test_complete_many_reports_each_outcome(self) -> None:
         self.add(3)

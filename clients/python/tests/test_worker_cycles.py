@@ -83,15 +83,6 @@ class RequestTests(WorkerTestCase):
         with self.assertRaisesRegex(HubError, "forbidden: .*/tasks/claim"):
             self.drain(lambda _: None, self.via(relay))
 
-    def test_an_older_hub_is_asked_only_once(self) -> None:
-        problem = {"code": "invalid", "field": "/claim", "detail": "/claim: there is no such field here"}
-        self.add(10)
-        relay = Relay(self, self.hub.port, rejecting("claim", answer(422, problem)))
-        self.drain(lambda task: task.payload, self.via(relay), concurrency=2)
-        self.assertEqual((self.results(), self.states()), (list(range(10)), [("completed", 0)] * 10))
-        self.assertEqual(sum("claim" in body for body in relay.bodies("complete")), 1)
-        self.assertTrue(all("completions" in body for body in relay.bodies("complete")))
-
 
 class LostResponseTests(WorkerTestCase):
     def check_first_response(self, replacement: bytes | None) -> None:

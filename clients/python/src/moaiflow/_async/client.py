@@ -16,6 +16,13 @@ from .._core.release import _IDENTITY_HEADERS
 from .._http.consistency import _Consistency
 from .._http.endpoint import _PROBE_TIMEOUT, _default_endpoints, _Endpoint, _parse_endpoints
 from .._http.folder import _FolderHub
+from .._http.hub_version import (
+    _VERSION_TIMEOUT,
+    _is_not_understood,
+    _is_older_than_client,
+    _minor_version,
+    _upgrade_error,
+)
 from .._http.responses import _Head, _Response
 from .._http.retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
 from .._http.token_source import _TokenSource
@@ -33,9 +40,6 @@ _MAX_ERROR_BYTES = 1 << 20
 
 class _AsyncClient:
     """The configuration of a client, and the request methods on which its API is built."""
-
-    # False once a hub has shown that it lacks the route that reads several keys.
-    _can_read_many = True
 
     def __init__(
         self, url: str | None = None, *, token: str | _AsyncTokenFunction | None = None, timeout: float = 30.0,
@@ -212,6 +216,7 @@ class _AsyncClient:
             return response.result(method, endpoint.url, path, has)
         except HubError as error:
             self._tokens.note_rejection(error)
+            await self._check_version(endpoint, error, credential.headers)
             raise
 
     async def _exchange(
@@ -255,7 +260,35 @@ class _AsyncClient:
             raise _AttemptFailed(error) from error
         failure = response.error(method, endpoint.url, path)
         self._tokens.note_rejection(failure)
+        if isinstance(failure, HubError):
+            await self._check_version(endpoint, failure, credential.headers)
         raise failure
+
+    async def _check_version(self, endpoint: _Endpoint, error: HubError, headers: dict[str, str]) -> None:
+        """Raises an error that names both versions, if the hub did not understand a request and is older."""
+        if endpoint.is_current or not _is_not_understood(error):
+            return
+        try:
+            version = await self._hub_version(endpoint, headers)
+        except _AttemptFailed:
+            return
+        if version is not None:
+            if _is_older_than_client(version):
+                raise _upgrade_error(error, version) from error
+            endpoint.is_current = True
+
+    async def _hub_version(self, endpoint: _Endpoint, headers: dict[str, str]) -> str | None:
+        """Returns None if the response has no version. `headers` has the token, which a proxy may require."""
+        timeout = min(self.timeout, _VERSION_TIMEOUT)
+        try:
+            head, body = await self._runtime.transport.request(
+                endpoint, "GET", "/healthz", None, headers | self._common_headers(endpoint, "GET", "/healthz"),
+                timeout=timeout, connect_timeout=self._connect_timeout(timeout), waits=None, reuse=True)
+            content = _Response.decode(head, body).content
+        except _TRANSPORT_ERRORS as error:
+            raise _AttemptFailed(error) from error
+        version = content.get("version") if head.status == 200 and isinstance(content, dict) else None
+        return version if _minor_version(version) else None
 
     def _connect_timeout(self, timeout: float) -> float:
         return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)

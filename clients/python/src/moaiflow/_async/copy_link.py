@@ -22,7 +22,6 @@ from .._core.encoding import _query_string, _quote
 from .._core.errors import HubError, Unreachable, WaitEnded, _is_transient, _log
 from .._core.models import JSON
 from .._http.endpoint import _PROBE_TIMEOUT, _Endpoint
-from .._http.older_hubs import _needing_collections, _needing_copies
 from .._http.responses import _EventParser
 from .._http.retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
 from .._http.waits import _Waits
@@ -158,10 +157,9 @@ class _AsyncCopyLink:
         heartbeat_ms = int(max(_MIN_HEARTBEAT_MS, min(timeout * 1000 / 3, _MAX_HEARTBEAT_MS)))
         path = f"{self._path}/events" + _query_string({"version": 2, "stream": stream, "heartbeat_ms": heartbeat_ms})
         self._stream_waits = _Waits(self._waits)
-        with _needing_copies():
-            download = await self._client._download(
-                endpoint, "GET", path, "text/event-stream", {"Accept": "text/event-stream"}, timeout,
-                self._stream_waits)
+        download = await self._client._download(
+            endpoint, "GET", path, "text/event-stream", {"Accept": "text/event-stream"}, timeout,
+            self._stream_waits)
         parser = _EventParser()
         is_cancelled = False
         try:
@@ -271,10 +269,9 @@ class _AsyncCopyLink:
             self._has_suspect_connections = False
             await self._client._runtime.transport.discard_idle()
         try:
-            with _needing_collections() if request.collects else contextlib.nullcontext():
-                response = await self._client._call(
-                    "POST", self._swarm_path + request.path, request.body, key=request.idempotency_key,
-                    has=request.has, patience=0, is_idempotent=True, waits=waits, is_interruptible=True)
+            response = await self._client._call(
+                "POST", self._swarm_path + request.path, request.body, key=request.idempotency_key,
+                has=request.has, patience=0, is_idempotent=True, waits=waits, is_interruptible=True)
         except (HubError, Unreachable) as error:
             if _is_transient(error) and not (self._request_backoff.has_started or self._failures or self.has_stopped):
                 _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, error)

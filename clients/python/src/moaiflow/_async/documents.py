@@ -14,7 +14,6 @@ from .._core.errors import HubError, MergeConflict
 from .._core.models import _OMITTED, JSON
 from .._core.numeric_strings import _AutomaticOption
 from .._documents.writes import DocumentWrite, Merged, _Base, _DocumentType, _SameChange, _Side
-from .._http.older_hubs import _needing_documents, _needing_followers
 from .._http.retry import _conflict_pauses
 from .._typed.typed_writes import _SENT_VALUES, _TypedWrite
 from ..types import BatchOutcome, KeptWrite, Write
@@ -36,8 +35,7 @@ class _AsyncConflictReader:
         before = None
         while remaining > 0:
             query = {"state_key": key, "limit": int(min(remaining, _PAGE_SIZE)), "before": before}
-            with _needing_documents():
-                page = await self._swarm._call("GET", "/conflicts", query=query, has="conflicts")
+            page = await self._swarm._call("GET", "/conflicts", query=query, has="conflicts")
             for kept in page["conflicts"]:
                 yield kept
             remaining -= len(page["conflicts"])
@@ -47,8 +45,7 @@ class _AsyncConflictReader:
 
     async def conflict(self, conflict: int | MergeConflict) -> KeptWrite | None:
         """Returns a refused write with all its conflicts in full. Returns None if it was settled or has expired."""
-        with _needing_documents():
-            return await self._swarm._find(_conflict_path(conflict), "unknown_conflict", has="conflicts")
+        return await self._swarm._find(_conflict_path(conflict), "unknown_conflict", has="conflicts")
 
 
 class _AsyncDocumentWriter:
@@ -168,9 +165,8 @@ class _AsyncDocumentWriter:
         body = _without_none(
             agent_id=self.agent, prefer=prefer, choices=choices, discard=discard or None,
             with_followers=with_followers or None)
-        with _needing_documents(), _needing_followers():
-            return await self._swarm._call(
-                "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
+        return await self._swarm._call(
+            "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
 
     async def _write_document(self, key: str, write: Write, lease: str | None, id: str | None) -> Merged:
         await self._swarm._keep_unknown_fields(write)
@@ -181,8 +177,7 @@ class _AsyncDocumentWriter:
         is_remembered = is_typed and "merge" in body
         if is_remembered:
             body["merge"] = json.loads(_encode_json(body["merge"]))
-        with _needing_documents():
-            response = await self._swarm._post_writes(path, body, id, has="merged")
+        response = await self._swarm._call("POST", path, body, key=_idempotency_key(id), has="merged")
         _SENT_VALUES.add([write], [response])
         merged = Merged._from_json(response)
         if is_remembered:

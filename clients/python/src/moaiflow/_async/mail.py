@@ -8,7 +8,6 @@ from collections.abc import AsyncGenerator, Mapping
 from .._core.encoding import _quote, _without_none
 from .._core.models import JSON, _TaskRef
 from .._documents.changes import _Approvable, _log_warning_of
-from .._http.older_hubs import _needing_transactions
 from .._http.waits import _LongPoll, _Waits
 from ..types import Message, Question
 from .agent import _AsyncAgent
@@ -112,11 +111,10 @@ class _AsyncMail(_AsyncAgent):
         that name gets the first question or its outcome, whatever its own text and change are. Cancelling the task
         withdraws the question. Without a name, a retried task asks again. See also `AsyncTransaction.ask_person`.
         """
-        fields = self._task_field(task, is_required=name is not None) | await self.swarm._question_fields(
+        fields = self._task_field(task) | await self.swarm._question_fields(
             question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
             on_answer=on_answer, name=name)
-        with _needing_transactions():
-            asked: Question = await self._post("/questions", fields, id, has="state")
+        asked: Question = await self._post("/questions", fields, id, has="state")
         _log_warning_of("question", asked)
         if wait_ms <= 0 or asked["state"] != "open":
             return asked
@@ -131,8 +129,7 @@ class _AsyncMail(_AsyncAgent):
         to the person, and then pass its `hash` as `change_hash`.
         """
         fields = {"answer": answer} | _without_none(change_hash=change_hash)
-        with _needing_transactions():
-            return await self._post(f"/questions/{_quote(question)}/answer", fields, id, has="state")
+        return await self._post(f"/questions/{_quote(question)}/answer", fields, id, has="state")
 
     async def withdraw_question(self, question: str, *, id: str | None = None) -> None:
         """Withdraws one of this agent's questions."""

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from .._core.encoding import _encode_json, _idempotency_key
-from .._core.errors import HubError, NotTheHub, Unreachable, _is_transient, _log
+from .._core.errors import HubError, Unreachable, _is_transient, _log
 from .._core.models import JSON, Lease, _clocks
 from .._workers.task_retries import _failure_fields, _TaskRetries
 from ..types import TaskOutcome
@@ -98,20 +98,15 @@ class _AsyncReporter:
         self._completions: collections.deque[tuple[Lease, bytes]] = collections.deque()
         # None while no batch is in flight.
         self.batch_sent_at: float | None = None
-        self._hub_has_batches = True
-        self._hub_has_batch_claims = True
 
     @property
     def can_carry_claim(self) -> bool:
-        """Whether completions are queued, and the hub may accept a claim with them."""
-        return self._hub_has_batch_claims and bool(self._completions)
+        """Whether completions are queued, so that a claim can go with them."""
+        return bool(self._completions)
 
     def complete(self, lease: Lease, item: bytes) -> None:
         """Queues a completion for the next `flush`. `item` is the JSON object with its token and result."""
-        if self._hub_has_batches:
-            self._completions.append((lease, item))
-        else:
-            self._complete_alone(lease, item)
+        self._completions.append((lease, item))
 
     def fail(self, lease: Lease, error: BaseException) -> None:
         fields = _failure_fields(error, self._retries.backoff_ms(lease.attempt, random.random()))
@@ -149,13 +144,7 @@ class _AsyncReporter:
         self, batch: list[tuple[Lease, bytes]], claim: _BatchClaim, requested_at: tuple[float, float], response: JSON,
         error: BaseException | None,
     ) -> None:
-        if isinstance(error, HubError) and error.field == "/claim":
-            # Hubs up to 0.7.0 do not know the field, and have completed nothing.
-            self._hub_has_batch_claims = False
-            self.batch_sent_at = None
-            self._completions.extendleft(reversed(batch))
-        else:
-            self._batch_sent(batch, response, error)
+        self._batch_sent(batch, response, error)
         tasks = response.get("tasks") if error is None else None
         claim.done(None if tasks is None else [Lease._from_json(task, requested_at) for task in tasks])
 
@@ -170,11 +159,6 @@ class _AsyncReporter:
                 else:
                     self._completion_sent(lease, None, rejection)
             return
-        if isinstance(error, HubError) and not isinstance(error, NotTheHub) and error.status in (404, 405):
-            # Hubs before 0.3.0 do not have the route.
-            self._hub_has_batches = False
-            batch += self._completions
-            self._completions.clear()
         # One invalid result rejects the whole batch. Sending each alone finds it.
         for lease, item in batch:
             self._complete_alone(lease, item)

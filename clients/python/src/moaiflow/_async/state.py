@@ -18,7 +18,6 @@ from .._core.frozen import _ABSENT
 from .._core.models import _OMITTED, JSON, Batch, Change, Reading, Written
 from .._documents.changes import PreparedChange, _Check
 from .._documents.writes import Edit
-from .._http.older_hubs import _needing_copies, _needing_documents, _needing_transactions, _needing_undo
 from .._transactions.field_writes import _as_field_edits, _needs_whole_values
 from .._typed.model_types import _ModelClass
 from .._typed.stored_values import _stored_value
@@ -73,10 +72,9 @@ class AsyncStateReader(_AsyncConflictReader):
             wait = None if wait_ms is None or at_least is None else poll.next_wait_ms()
             query = {"at": at, "at_least": at_least, "wait_ms": wait, "path": path, "section": section}
             try:
-                with _needing_documents() if path else contextlib.nullcontext():
-                    return Reading._from_json(await self._swarm._call(
-                        "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key",
-                        headers=self._read_headers))
+                return Reading._from_json(await self._swarm._call(
+                    "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key",
+                    headers=self._read_headers))
             except HubError as error:
                 if error.code in ("unknown_key", "unknown_path"):
                     return None
@@ -155,8 +153,7 @@ class AsyncStateReader(_AsyncConflictReader):
         A document write has a `patch`. With `as_patch`, it has no `delta`, which can be as large as the value.
         """
         query = {"limit": limit, "before": before, "as": "patch" if as_patch else None}
-        with _needing_documents() if as_patch else contextlib.nullcontext():
-            return await self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
+        return await self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
 
     async def explain(self, key: str, *, path: str | None = None, limit: int | None = None) -> Explanation:
         """Returns the writes that make up a key's current value. Each list has at most `limit` items.
@@ -164,8 +161,7 @@ class AsyncStateReader(_AsyncConflictReader):
         For a document, `authors` names the last author of each path or line, or of those at and below `path`.
         """
         query = {"path": path, "limit": limit}
-        with _needing_documents() if path else contextlib.nullcontext():
-            return await self._swarm._call("GET", f"/state/{_quote(key)}/explain", query=query, has="parts")
+        return await self._swarm._call("GET", f"/state/{_quote(key)}/explain", query=query, has="parts")
 
     async def sync(
         self, key: str, timeout_ms: int = 5000, quorum: int | None = None, *, all: bool = False,
@@ -178,10 +174,9 @@ class AsyncStateReader(_AsyncConflictReader):
         values merge. The default is `lww`.
         """
         body = _without_none(timeout_ms=timeout_ms, quorum=quorum, all=True if all else None, strategy=strategy)
-        with _needing_copies():
-            return await self._swarm._call(
-                "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
-                timeout=self._swarm.hub.timeout + timeout_ms / 1000)
+        return await self._swarm._call(
+            "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
+            timeout=self._swarm.hub.timeout + timeout_ms / 1000)
 
     @overload
     async def copy(
@@ -432,8 +427,7 @@ class AsyncState(AsyncStateReader, _AsyncDocumentWriter):
         values, each with a `base` for the next check.
         """
         body = _without_none(agent_id=self.agent, lease=lease) | await self._swarm._change_fields(writes, checks)
-        with _needing_documents(writes), _needing_transactions():
-            outcome: BatchOutcome = await self._swarm._post_writes("/batch", body, id, has="keys")
+        outcome: BatchOutcome = await self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
         _SENT_VALUES.add(body.get("writes"), outcome["keys"])
         return outcome
 
@@ -534,8 +528,7 @@ class AsyncState(AsyncStateReader, _AsyncDocumentWriter):
         if not isinstance(key, str):
             raise TypeError(f"a key must be a string, not {key!r}")
         body = target | {"state_key": key, "author": self.agent, "dry_run": dry_run}
-        with _needing_undo():
-            return await self._swarm._call("POST", "/rewind", body, key=_idempotency_key(id), has="changes")
+        return await self._swarm._call("POST", "/rewind", body, key=_idempotency_key(id), has="changes")
 
     async def rewind(
         self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,

@@ -19,7 +19,6 @@ from .._diffs.paths import _parse_path, _Path
 from .._documents.bounds import _Amount, _Bounds, _plain_amount
 from .._documents.changes import _Approvable, _TransactionChange
 from .._documents.draft_edits import _plain_copy
-from .._http.older_hubs import _needing_transactions
 from .._http.retry import _conflict_pauses
 from .._transactions.call_log import _CallKind, _RunPhase, _unfinished_error
 from .._transactions.key_draft import _Addition, _KeyDraft
@@ -106,7 +105,7 @@ class AsyncTransaction:
         """Returns what `read` returns for each key, in the same order, with one request for up to 100 keys.
 
         Later calls of `read`, `edit`, `set` and `remove` for these parts need no request. So call this first, with all
-        keys that the function will use. Large values can take more requests, and a hub up to 0.7.0 takes one per key.
+        keys that the function will use. Large values can take more requests.
         """
         if isinstance(keys, (str, bytes)):
             raise TypeError(f"keys must be a list of keys, not {keys!r}; use read for one key")
@@ -230,30 +229,16 @@ class AsyncTransaction:
         must_confirm = False
         while (missing := draft.path_to_fetch(path)) is not None:
             request = self._state.read_request(key, missing, must_confirm=must_confirm)
-            with _needing_transactions(is_new_route=True):
-                response = await self._send(f"/state/{_quote(key)}/read", request, has="check")
+            response = await self._send(f"/state/{_quote(key)}/read", request, has="check")
             must_confirm = not self._state.receive(request, [response])
         return draft
 
     async def _open_many(self, keys: list[str], path: _Path) -> None:
-        hub = self._swarm.hub
         must_confirm = False
         while missing := self._state.parts_to_fetch(keys, path):
-            if not hub._can_read_many:
-                for key, _ in missing:
-                    await self._open(key, path)
-                continue
             request = self._state.read_many_request(missing, must_confirm=must_confirm)
-            try:
-                response = await self._send("/read", request, has="parts")
-            except HubError as error:
-                if error.status not in (404, 405):
-                    raise
-                # If a single read works, the route is missing, and not the swarm.
-                await self._open(missing[0][0], path)
-                hub._can_read_many = False
-            else:
-                must_confirm = not self._state.receive(request, response["parts"])
+            response = await self._send("/read", request, has="parts")
+            must_confirm = not self._state.receive(request, response["parts"])
 
     async def _send(self, route: str, request: _ReadRequest, *, has: str) -> JSON:
         try:

@@ -37,7 +37,7 @@ class _CopyRoster:
         self._turns: dict[_LiveCopy, None] = {}
         # The IDs that stored copies have left on this stream. Closing one would refuse the edits of a backup.
         self._to_suspend: dict[str, _AnyView] = {}
-        # The IDs that the hub has not suspended. With hubs up to 0.6.0, only a new stream gets rid of them.
+        # The IDs whose suspension has failed. Only a new stream gets rid of them.
         self._stray_ids: set[str] = set()
         # The IDs that stored copies have left on this stream with pending edits, and so come back with their stores.
         self._unfinished_ids: set[str] = set()

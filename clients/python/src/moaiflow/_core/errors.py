@@ -42,7 +42,7 @@ class HubError(_PrintableError):
         # Whether an earlier attempt of this request may have been applied.
         self._was_retried = False
         # Whether the write may have been applied despite this error. It must then not be repeated under a new id.
-        self._may_have_applied = _reports_applied_write(problem)
+        self._may_have_applied = self.code == "already_applied"
         # Whether the hub refused a token from a function, which may later return a valid one.
         self._awaits_token = False
         location = f"{self.field}: " if self.field and self.field not in self.detail else ""
@@ -221,14 +221,6 @@ class WaitEnded(BaseException):
 
     # Whether an attempt of the interrupted request may have been applied.
     _may_be_applied = True
-
-
-def _reports_applied_write(problem: dict[str, JSON]) -> bool:
-    """Whether the hub has handled the request before, and no longer has its response."""
-    if problem.get("code") == "trimmed":
-        # Hubs up to 0.5.0 have one code for this and for a stale base.
-        return "horizon" in problem and "state_key" not in problem
-    return problem.get("code") == "already_applied"
 
 
 def _is_transient(error: HubError | Unreachable) -> bool:

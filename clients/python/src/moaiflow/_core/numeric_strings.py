@@ -13,7 +13,7 @@ _DAYS_PER_YEAR = 365
 
 
 class _AutomaticOption(str):
-    """The value of an option that the client has chosen by itself, and can leave out for an older hub."""
+    """The value of an option that the client has chosen by itself, because the write has such strings."""
 
     __slots__ = ()
 

@@ -44,6 +44,8 @@ class _Endpoint:
         self.host = parts.hostname
         self.port = port or (443 if parts.scheme == "https" else 80)
         self.prefix = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=~")
+        # Whether the hub has reported a version that is at least the client's.
+        self.is_current = False
         self._ready_at = -math.inf
 
     @functools.cached_property

@@ -6,10 +6,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from .._core.encoding import _idempotency_key, _quote
-from .._core.errors import HubError, WaitEnded
+from .._core.errors import WaitEnded
 from .._core.models import JSON, _TaskRef
-from .._core.numeric_strings import _AutomaticOption
-from .._http.older_hubs import _for_older_hub
 from .._http.waits import _EXIT_TIMEOUT, _Waits
 from .._workers.scopes import _Scope
 
@@ -29,10 +27,10 @@ class _Agent:
         return f"/agents/{_quote(self.agent)}"
 
     @staticmethod
-    def _task_field(task: _TaskRef | None, *, is_required: bool = False) -> dict[str, JSON]:
-        """Names `task`, or else the running handler's task. An older hub gets the latter only if it `is_required`."""
+    def _task_field(task: _TaskRef | None) -> dict[str, JSON]:
+        """Names `task`, or else the running handler's task."""
         if task is None and (handled := _Scope.current().task):
-            return {"task": handled if is_required else _AutomaticOption(handled)}
+            return {"task": handled}
         return {} if task is None else {"task": str(task)}
 
     def _post(
@@ -40,13 +38,7 @@ class _Agent:
     ) -> JSON:
         """Sends a command with this agent's name and an idempotency key."""
         body = {"agent_id": self.agent} | fields
-        key = _idempotency_key(id)
-        try:
-            return self.swarm._call("POST", path, body, key=key, has=has, **options)
-        except HubError as error:
-            if (reduced := _for_older_hub(body, error)) is None:
-                raise
-        return self.swarm._call("POST", path, reduced, key=key, has=has, **options)
+        return self.swarm._call("POST", path, body, key=_idempotency_key(id), has=has, **options)
 
     def _post_and_wait(
         self, path: str, fields: dict[str, JSON], id: str | None, *, wait_ms: int, waits: _Waits, has: str

@@ -17,6 +17,13 @@ from .._core.release import _IDENTITY_HEADERS
 from .._http.consistency import _Consistency
 from .._http.endpoint import _PROBE_TIMEOUT, _default_endpoints, _Endpoint, _parse_endpoints
 from .._http.folder import _FolderHub
+from .._http.hub_version import (
+    _VERSION_TIMEOUT,
+    _is_not_understood,
+    _is_older_than_client,
+    _minor_version,
+    _upgrade_error,
+)
 from .._http.responses import _Head, _Response
 from .._http.retry import _TRANSPORT_ERRORS, _AttemptFailed, _Backoff
 from .._http.token_source import _TokenSource
@@ -34,9 +41,6 @@ _MAX_ERROR_BYTES = 1 << 20
 
 class _Client:
     """The configuration of a client, and the request methods on which its API is built."""
-
-    # False once a hub has shown that it lacks the route that reads several keys.
-    _can_read_many = True
 
     def __init__(
         self, url: str | None = None, *, token: str | _TokenFunction | None = None, timeout: float = 30.0,
@@ -213,6 +217,7 @@ class _Client:
             return response.result(method, endpoint.url, path, has)
         except HubError as error:
             self._tokens.note_rejection(error)
+            self._check_version(endpoint, error, credential.headers)
             raise
 
     def _exchange(
@@ -256,7 +261,35 @@ class _Client:
             raise _AttemptFailed(error) from error
         failure = response.error(method, endpoint.url, path)
         self._tokens.note_rejection(failure)
+        if isinstance(failure, HubError):
+            self._check_version(endpoint, failure, credential.headers)
         raise failure
+
+    def _check_version(self, endpoint: _Endpoint, error: HubError, headers: dict[str, str]) -> None:
+        """Raises an error that names both versions, if the hub did not understand a request and is older."""
+        if endpoint.is_current or not _is_not_understood(error):
+            return
+        try:
+            version = self._hub_version(endpoint, headers)
+        except _AttemptFailed:
+            return
+        if version is not None:
+            if _is_older_than_client(version):
+                raise _upgrade_error(error, version) from error
+            endpoint.is_current = True
+
+    def _hub_version(self, endpoint: _Endpoint, headers: dict[str, str]) -> str | None:
+        """Returns None if the response has no version. `headers` has the token, which a proxy may require."""
+        timeout = min(self.timeout, _VERSION_TIMEOUT)
+        try:
+            head, body = self._runtime.transport.request(
+                endpoint, "GET", "/healthz", None, headers | self._common_headers(endpoint, "GET", "/healthz"),
+                timeout=timeout, connect_timeout=self._connect_timeout(timeout), waits=None, reuse=True)
+            content = _Response.decode(head, body).content
+        except _TRANSPORT_ERRORS as error:
+            raise _AttemptFailed(error) from error
+        version = content.get("version") if head.status == 200 and isinstance(content, dict) else None
+        return version if _minor_version(version) else None
 
     def _connect_timeout(self, timeout: float) -> float:
         return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)

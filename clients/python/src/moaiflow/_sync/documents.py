@@ -15,7 +15,6 @@ from .._core.errors import HubError, MergeConflict
 from .._core.models import _OMITTED, JSON
 from .._core.numeric_strings import _AutomaticOption
 from .._documents.writes import DocumentWrite, Merged, _Base, _DocumentType, _SameChange, _Side
-from .._http.older_hubs import _needing_documents, _needing_followers
 from .._http.retry import _conflict_pauses
 from .._typed.typed_writes import _SENT_VALUES, _TypedWrite
 from ..types import BatchOutcome, KeptWrite, Write
@@ -37,8 +36,7 @@ class _ConflictReader:
         before = None
         while remaining > 0:
             query = {"state_key": key, "limit": int(min(remaining, _PAGE_SIZE)), "before": before}
-            with _needing_documents():
-                page = self._swarm._call("GET", "/conflicts", query=query, has="conflicts")
+            page = self._swarm._call("GET", "/conflicts", query=query, has="conflicts")
             for kept in page["conflicts"]:
                 yield kept
             remaining -= len(page["conflicts"])
@@ -48,8 +46,7 @@ class _ConflictReader:
 
     def conflict(self, conflict: int | MergeConflict) -> KeptWrite | None:
         """Returns a refused write with all its conflicts in full. Returns None if it was settled or has expired."""
-        with _needing_documents():
-            return self._swarm._find(_conflict_path(conflict), "unknown_conflict", has="conflicts")
+        return self._swarm._find(_conflict_path(conflict), "unknown_conflict", has="conflicts")
 
 
 class _DocumentWriter:
@@ -169,9 +166,8 @@ class _DocumentWriter:
         body = _without_none(
             agent_id=self.agent, prefer=prefer, choices=choices, discard=discard or None,
             with_followers=with_followers or None)
-        with _needing_documents(), _needing_followers():
-            return self._swarm._call(
-                "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
+        return self._swarm._call(
+            "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
 
     def _write_document(self, key: str, write: Write, lease: str | None, id: str | None) -> Merged:
         self._swarm._keep_unknown_fields(write)
@@ -182,8 +178,7 @@ class _DocumentWriter:
         is_remembered = is_typed and "merge" in body
         if is_remembered:
             body["merge"] = json.loads(_encode_json(body["merge"]))
-        with _needing_documents():
-            response = self._swarm._post_writes(path, body, id, has="merged")
+        response = self._swarm._call("POST", path, body, key=_idempotency_key(id), has="merged")
         _SENT_VALUES.add([write], [response])
         merged = Merged._from_json(response)
         if is_remembered:

@@ -15,7 +15,6 @@ from .._core.models import _OMITTED, JSON
 from .._core.versions import Resolution, StateVersion, _version_fields
 from .._documents.writes import _SameChange, _Side, _unless_omitted
 from .._http.folder import _FolderHub
-from .._http.older_hubs import _for_older_hub, _needing_documents
 from .._http.retry import _AttemptFailed
 from .._http.token_source import _TokenSource
 from .._typed.merge_rules import _Format
@@ -113,18 +112,17 @@ class Hub(_StreamingClient):
         `tokens`. With `revoke_tokens`, they are revoked first, and listed in `revoked_tokens`. That list can be
         incomplete after a lost response.
 
-        Returns None if the hub has deleted the swarm without a report. Hubs up to 0.7.0 never send one.
+        Returns None if the swarm is deleted, but the response with the report was lost.
         """
         query = {"revoke_tokens": _query_flag(revoke_tokens or None)}
         try:
-            deletion: SwarmDeletion = self._call(
+            return self._call(
                 "DELETE", f"/v1/swarms/{_quote(name)}", query=query, key=_idempotency_key(), has="deleted")
         except HubError as error:
             # After a restart, the hub does not remember that an earlier attempt deleted the swarm.
             if not (error._was_retried and error.code == "unknown_swarm"):
                 raise
             return None
-        return deletion if "tokens" in deletion else None
 
     def tokens(self) -> list[Token]:
         """Returns the tokens that the caller may revoke, without their secrets. Needs the admin role."""
@@ -211,13 +209,7 @@ class Hub(_StreamingClient):
         body |= _without_none(
             prefer=prefer, same_change=same_change, merge=None if rules is None else dict(rules), format=format)
         body = _stored_write(body, is_merged=True)
-        with _needing_documents():
-            try:
-                return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
-            except HubError as error:
-                if (reduced := _for_older_hub(body, error)) is None:
-                    raise
-            return self._call("POST", "/v1/merge", reduced, is_read_only=True, has="conflicts")
+        return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
 
     def conflicts(
         self, versions: Sequence[StateVersion | Mapping[str, JSON]], strategy: Strategy | None = None

@@ -9,7 +9,6 @@ from collections.abc import Generator, Mapping
 from .._core.encoding import _quote, _without_none
 from .._core.models import JSON, _TaskRef
 from .._documents.changes import _Approvable, _log_warning_of
-from .._http.older_hubs import _needing_transactions
 from .._http.waits import _LongPoll, _Waits
 from ..types import Message, Question
 from .agent import _Agent
@@ -113,11 +112,10 @@ class _Mail(_Agent):
         that name gets the first question or its outcome, whatever its own text and change are. Cancelling the task
         withdraws the question. Without a name, a retried task asks again. See also `Transaction.ask_person`.
         """
-        fields = self._task_field(task, is_required=name is not None) | self.swarm._question_fields(
+        fields = self._task_field(task) | self.swarm._question_fields(
             question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
             on_answer=on_answer, name=name)
-        with _needing_transactions():
-            asked: Question = self._post("/questions", fields, id, has="state")
+        asked: Question = self._post("/questions", fields, id, has="state")
         _log_warning_of("question", asked)
         if wait_ms <= 0 or asked["state"] != "open":
             return asked
@@ -132,8 +130,7 @@ class _Mail(_Agent):
         to the person, and then pass its `hash` as `change_hash`.
         """
         fields = {"answer": answer} | _without_none(change_hash=change_hash)
-        with _needing_transactions():
-            return self._post(f"/questions/{_quote(question)}/answer", fields, id, has="state")
+        return self._post(f"/questions/{_quote(question)}/answer", fields, id, has="state")
 
     def withdraw_question(self, question: str, *, id: str | None = None) -> None:
         """Withdraws one of this agent's questions."""

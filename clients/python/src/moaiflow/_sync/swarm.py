@@ -16,7 +16,6 @@ from .._core.frozen import _ABSENT
 from .._core.models import JSON, _TaskRef
 from .._documents.changes import PendingChange, PreparedChange, _Approvable, _Check, _sendable_check
 from .._documents.writes import _prepared_writes
-from .._http.older_hubs import _for_older_hub, _needing_policy_route, _needing_transactions
 from .._typed.policies import PolicyReport
 from .._typed.stored_values import _PlainWrites
 from .._typed.typed_writes import _TypedWrite
@@ -293,8 +292,7 @@ class Swarm:
             HubError: With `refuse_drops`, the code is `invalid` if anything would be dropped. Nothing was changed.
         """
         body = _without_none(policy=policy, refuse_drops=refuse_drops or None)
-        with _needing_policy_route():
-            response = self._call("PUT", "/policy", body, key=_idempotency_key(id), has="dropped")
+        response = self._call("PUT", "/policy", body, key=_idempotency_key(id), has="dropped")
         report = PolicyReport._from_json(response)
         report._warn(policy["pattern"])
         return report
@@ -310,8 +308,7 @@ class Swarm:
         self._call("PUT", "", settings | changes, key=_idempotency_key(), has="epoch")
 
     def _pending_changes(self, path: str) -> list[PendingChange]:
-        with _needing_transactions(is_new_route=True):
-            response = self._call("GET", path, has="changes")
+        response = self._call("GET", path, has="changes")
         return list(map(PendingChange._from_json, response["changes"]))
 
     def _change_fields(self, writes: Sequence[JSON] | None, checks: Sequence[_Check] | None) -> dict[str, JSON]:
@@ -358,15 +355,6 @@ class Swarm:
             # The hub rejects such a base again in its response to the write.
             return
         write.keep_unknown_fields(None if reading is None else reading.value)
-
-    def _post_writes(self, path: str, body: dict[str, JSON], id: str | None, *, has: str) -> JSON:
-        key = _idempotency_key(id)
-        try:
-            return self._call("POST", path, body, key=key, has=has)
-        except HubError as error:
-            if (reduced := _for_older_hub(body, error)) is None:
-                raise
-        return self._call("POST", path, reduced, key=key, has=has)
 
     def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> JSON:
         return self.hub._call(method, self._path + path, body, **options)

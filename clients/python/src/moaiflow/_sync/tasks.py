@@ -15,7 +15,6 @@ from .._core.encoding import _idempotency_key, _task_path, _timestamp, _with_tim
 from .._core.errors import LeaseLost
 from .._core.models import JSON, Lease, _clocks, _TaskRef
 from .._documents.changes import _Check, _is_transaction_function, _TransactionChange
-from .._http.older_hubs import _needing_documents, _needing_transactions
 from .._http.waits import _LongPoll, _Waits
 from .._typed.typed_writes import _SENT_VALUES
 from .._workers.own_completions import _completing
@@ -180,8 +179,7 @@ class _Tasks(_Agent):
                 raise ValueError("a function makes its own writes, checks and ids; do not pass them with it")
             return self._complete_with(token, result, messages=messages, attempts=attempts)
         fields = _without_none(result=result, messages=messages) | self.swarm._change_fields(writes, checks)
-        with _needing_documents(writes or ()), _needing_transactions():
-            outcome = self._send_completion(token, fields, id)
+        outcome = self._send_completion(token, fields, id)
         _SENT_VALUES.add(fields.get("writes"), outcome.get("keys", ()))
         return outcome
 
@@ -190,8 +188,7 @@ class _Tasks(_Agent):
 
         Each item has a `token`, and optionally the `result`, `writes`, `checks` and `messages` of `complete`, but no
         function. Items succeed or fail independently. A failed item's outcome has an `error` with a `code`, such as
-        `lease_lost`. A malformed item raises `HubError`, and then no task is completed. The call is safe to repeat. It
-        needs a hub of version 0.3.0 or later.
+        `lease_lost`. A malformed item raises `HubError`, and then no task is completed. The call is safe to repeat.
 
         An item's `ask` is a dict with the arguments of `Transaction.ask_person`.
         """
@@ -202,10 +199,7 @@ class _Tasks(_Agent):
             | self.swarm._change_fields(completion.get("writes"), completion.get("checks"))
             | ({"ask": self.swarm._question_fields(**completion["ask"])} if completion.get("ask") else {})
             for completion in completions]
-        with (
-            _needing_documents(write for item in items for write in item.get("writes", ())), _needing_transactions(),
-            _completing(item.get("token") for item in items) as completed,
-        ):
+        with _completing(item.get("token") for item in items) as completed:
             response = self._post("/tasks/complete", {"completions": items}, has="results")
             for item, outcome in zip(items, response["results"], strict=False):
                 if "error" not in outcome:
@@ -258,7 +252,6 @@ class _Tasks(_Agent):
         fields = _without_none(ended_by=_timestamp(ended_by), dry_run=dry_run)
         count = 0
         if questions:
-            # This comes first, so that a hub without the route removes nothing.
             response = self._post("/questions/prune", fields, id and f"questions/{id}", has="questions")
             count = int(response["questions"])
         response = self._post("/prune", fields | _without_none(dead=dead or None), id, has="tasks")

@@ -11,7 +11,6 @@ from typing import Literal
 from .._core.encoding import _quote, _without_none, ballot
 from .._core.models import JSON, _TaskRef
 from .._documents.changes import _Approvable, _log_warning_of
-from .._http.older_hubs import _needing_transactions
 from ..types import Proposal, ProposalSubject, Strategy, Tally, Vote
 from .agent import _Agent
 
@@ -51,8 +50,7 @@ class _Votes(_Agent):
             algorithm=algorithm, f=f, threshold=threshold, participation=participation, electorate=electorate,
             timeout_ms=timeout_ms, about=about, on_approval=items, fallback=fallback, options=options,
             late_voters=late_voters or None) | self._task_field(task)
-        with _needing_transactions():
-            proposal: Proposal = self._post("/proposals", fields | {"body": body}, id, has="decision")
+        proposal: Proposal = self._post("/proposals", fields | {"body": body}, id, has="decision")
         _log_warning_of("proposal", proposal)
         return proposal
 
