@@ -53,12 +53,6 @@ class GuideTests(HubTestCase):
             "research by first, draft by first, review by second",
         ])
 
-    @pytest.mark.slow
-    def test_the_former_example_can_be_imported_beside_the_single_file(self):
-        source = "from langgraph_store import SwarmStore; print(SwarmStore.__module__)"
-        found = self.output(sys.executable, "-c", source, path=[CLIENT, EXAMPLES])
-        self.assertEqual(found, ["moaiflow.langgraph._store"])
-
     def test_a_missing_extra_names_the_pip_command(self):
         for extra in ("langgraph", "claude"):
             # -S hides all installed packages.

@@ -44,7 +44,7 @@ def test_a_layer_imports_nothing_above_it(layer):
 
 def test_each_private_module_is_in_a_layer_or_a_client():
     parts = {part_of(path) for path in PACKAGE.rglob("*.py")}
-    others = {"__init__", "_async", "_sync", "_files", "_pickled_names"}
+    others = {"__init__", "_async", "_sync", "_files"}
     assert {part for part in parts if part.startswith("_")} - others == set(LAYERS[1:])
 
 

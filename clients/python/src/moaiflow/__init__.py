@@ -60,7 +60,6 @@ from ._core.release import __version__ as __version__
 from ._core.versions import Discarded, Resolution, StateVersion
 from ._documents.changes import PendingChange, PreparedChange
 from ._documents.writes import DocumentWrite, Edit, Merged
-from ._pickled_names import _forward_moved_modules
 from ._sync.copies import SynchronizedCopy
 from ._sync.hub import Hub
 from ._sync.live_collections import LiveCollection
@@ -92,5 +91,3 @@ for _class in (
     TaskExpired, TaskFailure, TaskNotCompleted, Unreachable, UnsentEdits, WaitEnded, Written,
 ):
     _class.__module__ = __name__
-
-_forward_moved_modules(__name__)
