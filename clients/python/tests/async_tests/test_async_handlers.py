@@ -2,7 +2,6 @@
 
 import asyncio
 import contextvars
-import sqlite3
 import subprocess
 import sys
 import threading
@@ -55,20 +54,20 @@ class AsyncHandlerTests(AsyncHubTests):
         await soon(self.bob.work(lambda _: asyncio.sleep(0, "done"), until_empty=True))
         self.assertEqual((await self.swarm.task(1))["result"], "done")
 
-    async def test_a_plain_function_can_use_the_event_loop(self) -> None:
-        await self.alice.add_plan([{"payload": 1}, {"payload": 2}])
-        with self.assertLogs("moaiflow", "WARNING") as logged:
-            await soon(self.bob.work(lambda _: asyncio.get_running_loop().time(), until_empty=True))
-        self.assertEqual("".join(logged.output).count("async def"), 1)
-        self.assertEqual(await self.states(), [("completed", 0)] * 2)
+    async def test_a_plain_function_that_needs_the_event_loop_is_called_once_and_fails(self) -> None:
+        threads = []
 
-    async def test_a_plain_function_can_use_a_sqlite_connection_of_the_loops_thread(self) -> None:
-        database = sqlite3.connect(":memory:")
-        self.addCleanup(database.close)
+        def handle(_task: Lease) -> float:
+            threads.append(threading.current_thread())
+            return asyncio.get_running_loop().time()
+
         await self.alice.add_task(1, max_attempts=1)
         with self.assertLogs("moaiflow", "WARNING"):
-            await soon(self.bob.work(lambda _: database.execute("SELECT 7").fetchone()[0], until_empty=True))
-        self.assertEqual(await self.swarm.result(1), 7)
+            await soon(self.bob.work(handle, until_empty=True))
+        task = await self.swarm.task(1)
+        self.assertEqual([thread is threading.current_thread() for thread in threads], [False])
+        self.assertEqual(task["state"], "dead")
+        self.assertIn("no running event loop", task["failures"][0]["reason"])
 
     @pytest.mark.real_time
     async def test_the_time_limit_cancels_a_coroutine_and_discards_its_result(self) -> None:

@@ -8,27 +8,15 @@ import contextvars
 import functools
 import inspect
 import queue
-import re
 import threading
 from collections.abc import Callable
 from typing import Any
-
-from .._core.errors import _log
 
 # A result and an error. A future cannot hold every exception itself, for example not StopIteration.
 _Outcome = tuple[Any, BaseException | None]
 
 # Seconds between checks whether the threads have started all calls.
 _BATCH_INTERVAL = 0.001
-# How asyncio, sqlite3 and signal report a call from the wrong thread. None of them has an exception class for it.
-_WRONG_THREAD = re.compile(
-    "no (running|current) event loop|can only be used in that same thread|only works in main thread")
-
-
-def _needs_loop_thread(error: BaseException | None) -> bool:
-    """Whether a function has failed because it uses the event loop, or an object that belongs to the loop's thread."""
-    messages = error.args if isinstance(error, Exception) else ()
-    return any(isinstance(message, str) and _WRONG_THREAD.search(message) for message in messages)
 
 
 class _ThreadedHandler:
@@ -46,18 +34,11 @@ class _ThreadedHandler:
         self._is_delivery_scheduled = False
         self._threads = 0
         self._busy = 0
-        self._needs_loop = False
         self._is_closed = False
 
     async def __call__(self, argument: Any) -> Any:
-        result, error = (self._function(argument), None) if self._needs_loop else await self._in_thread(argument)
-        if _needs_loop_thread(error):
-            # Handlers are safe to repeat.
-            _log.warning(
-                "the handler needs the event loop's thread, so it is called again there; declare it with 'async def'")
-            result = self._function(argument)
-            self._needs_loop = True
-        elif error is not None:
+        result, error = await self._in_thread(argument)
+        if error is not None:
             raise error
         return await result if inspect.isawaitable(result) else result
 
