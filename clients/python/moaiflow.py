@@ -1069,24 +1069,6 @@ class LogEntry(_LogEntryBase, total=False):
     writes: list[dict[str, Any]]
 
 
-class _ReplicaStatusBase(TypedDict):
-    accepted_to: int
-    agent_id: str
-    announced_to: int
-    closed: bool
-    hash: str
-    last_seen: str
-    more_refused: int
-    recent: list[dict[str, Any]]
-    refused: list[dict[str, Any]]
-    replica: str
-    rights: dict[str, Any]
-
-
-class ReplicaStatus(_ReplicaStatusBase, total=False):
-    only_announced: bool
-
-
 class _TopologyBase(TypedDict):
     agents: list[dict[str, Any]]
     link_count: int
@@ -12348,6 +12330,46 @@ class _Agent:
             return self._post(path, fields, key, has=has, patience=_EXIT_TIMEOUT, timeout=_EXIT_TIMEOUT)
 
 
+# _sync/full_syncs.py: Answers full syncs with a handler.
+
+class _FullSyncs(_Agent):
+    """A member's part in full syncs."""
+
+    def answer(self, handler: Callable[[str], Answer | None]) -> None:
+        """Opens this agent's session, and answers each full sync with the result of `handler(key)`.
+
+        Prefer `State.copy`, which tracks its own base, applies each sync's result and is listening once it is
+        open. With this low-level call, you must read the key again to get the result and your next base.
+
+        It returns when the swarm is deleted, the token is revoked, or the agent opens another session. If the hub
+        rejects an answer, the client logs a warning and continues.
+        """
+        handler = _Executor.adapt(handler)
+        events = self.swarm.hub._events(f"{self.swarm._path}{self._agent_path}/events", {}, resumes=False)
+        with contextlib.closing(events):
+            for name, _, request in events:
+                if name != "state_request":
+                    continue
+                try:
+                    # The handler's own requests may fail too.
+                    answer = handler(request["state_key"]) or Answer()
+                    self._post(f"/sync/{request['request_id']}/responses", _answer_fields(answer), has=None)
+                except (HubError, Unreachable) as error:
+                    if not isinstance(error, HubError) or error.code != "unknown_request":
+                        _log.warning("%s's answer for %s was not accepted: %s", self.agent, request["state_key"], error)
+
+
+def _answer_fields(answer: Answer) -> dict[str, JSON]:
+    fields = _without_none(
+        base=answer.base, ops=_stored_value(answer.ops), share=answer.share, timestamp=_timestamp(answer.timestamp))
+    if answer.ops is not None:
+        # Operations without a base count from the key's creation.
+        fields.setdefault("base", 0)
+    elif answer.has_value:
+        fields["value"] = _stored_value(answer.value)
+    return fields
+
+
 # _sync/locks.py: Reservations: advisory locks on files and names.
 
 # How long a call without `wait_ms` waits for another handler or block of the same agent.
@@ -12753,80 +12775,6 @@ class _Presence(_Agent):
         return self.swarm._call(
             "POST", f"{self._agent_path}/heartbeat", body, key=_idempotency_key(), has="heartbeat_interval_ms",
             **limits)
-
-
-# _sync/replicas.py: Offline replicas and full syncs.
-
-class _Replicas(_Agent):
-    """A member's calls for offline replicas and full syncs."""
-
-    def reserve(
-        self, replica: str, key: str, amount: int = 0, up: int = 0, *, id: str | None = None
-    ) -> dict[str, JSON]:
-        """Reserves part of a bounded counter's range for offline use, and returns the replica's total reservation."""
-        fields = {"replica": replica, "amount": amount, "up": up}
-        response = self._post(f"/state/{_quote(key)}/rights", fields, id, has="reserved")
-        return dict(response["reserved"])
-
-    def send_deltas(self, replica: str, deltas: list[dict[str, JSON]]) -> dict[str, JSON]:
-        """Uploads the writes of one of this agent's offline replicas. A delta that is sent twice is applied once.
-
-        `replica` is a random id of 16 hexadecimal digits. Each delta is applied atomically:
-
-            {"n": 1, "previous_hash": "0" * 16, "timestamp": "2026-01-01T00:00:00.000Z",
-             "ops": [{"state_key": "seen", "ops": [{"op": "add", "element": "x"}]}]}
-
-        In the next request, `n` is the response's `accepted_to` plus 1, and `previous_hash` is its `hash`.
-        """
-        return self._post(f"/replicas/{_quote(replica)}/deltas", {"deltas": deltas}, has="accepted_to")
-
-    def announce(self, replica: str, n: int) -> None:
-        """Reports that this agent has seen a replica's writes up to delta `n`, which the hub may not have."""
-        self._post(f"/replicas/{_quote(replica)}/announce", {"n": n}, has="announced")
-
-    def resolve_delta(self, replica: str, n: int) -> None:
-        """Removes a delta from the replica's list of rejected deltas."""
-        self._post(f"/replicas/{_quote(replica)}/resolve", {"n": n}, has="resolved")
-
-    def close_replica(self, replica: str) -> None:
-        """Closes one of this agent's offline replicas, and frees its reservations."""
-        self.swarm._call(
-            "DELETE", f"/replicas/{_quote(replica)}", query={"agent_id": self.agent}, key=_idempotency_key(),
-            has="closed")
-
-    def answer(self, handler: Callable[[str], Answer | None]) -> None:
-        """Opens this agent's session, and answers each full sync with the result of `handler(key)`.
-
-        Prefer `State.copy`, which tracks its own base, applies each sync's result and is listening once it is
-        open. With this low-level call, you must read the key again to get the result and your next base.
-
-        It returns when the swarm is deleted, the token is revoked, or the agent opens another session. If the hub
-        rejects an answer, the client logs a warning and continues.
-        """
-        handler = _Executor.adapt(handler)
-        events = self.swarm.hub._events(f"{self.swarm._path}{self._agent_path}/events", {}, resumes=False)
-        with contextlib.closing(events):
-            for name, _, request in events:
-                if name != "state_request":
-                    continue
-                try:
-                    # The handler's own requests may fail too.
-                    answer = handler(request["state_key"]) or Answer()
-                    self._post(f"/sync/{request['request_id']}/responses", _answer_fields(answer), has=None)
-                except (HubError, Unreachable) as error:
-                    if not isinstance(error, HubError) or error.code != "unknown_request":
-                        _log.warning("%s's answer for %s was not accepted: %s", self.agent, request["state_key"], error)
-
-
-def _answer_fields(answer: Answer) -> dict[str, JSON]:
-    fields = _without_none(
-        base=answer.base, ops=_stored_value(answer.ops), share=answer.share, timestamp=_timestamp(answer.timestamp))
-    if answer.ops is not None:
-        # Operations without a base count from the key's creation.
-        fields.setdefault("base", 0)
-    elif answer.has_value:
-        fields["value"] = _stored_value(answer.value)
-    return fields
 
 
 # _diffs/thawed.py: The editable lists and dicts of a draft. Each is a shallow copy that thaws a child when code first
@@ -17273,7 +17221,7 @@ class _Worker:
 
 # _sync/member.py: An agent's complete API.
 
-class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
+class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _FullSyncs):
     """An agent in a swarm. All its writes carry its name. Get it from `Swarm.join`.
 
     `state` reads and writes the shared state, and `memory` reads and writes named values in namespaces.
@@ -17452,14 +17400,6 @@ class Swarm:
         The request is not retried if its response is lost, because a second trim would erase newer history too.
         """
         return self._call("POST", "/trim", timeout=self.hub.timeout + _TRIM_TIMEOUT, has="horizon")
-
-    def replicas(self) -> list[ReplicaStatus]:
-        """Returns the offline replicas that the journal knows."""
-        return [replica for replica in self._pages("/replicas", "replicas")]
-
-    def replica(self, id: str) -> ReplicaStatus | None:
-        """Returns an offline replica, or None if it is unknown."""
-        return self._find(f"/replicas/{_quote(id)}", "unknown_replica", has="replica")
 
     def agents(self) -> list[AgentStatus]:
         """Returns the registered agents with their health, sorted by name."""

@@ -18,22 +18,9 @@ from real_hub import HubTests, eventually, together
 
 
 class ClientTests(HubTests):
-    def test_replicas_log_backup_and_tokens(self) -> None:
-        self.swarm.hub.create_swarm("default", {"policies": [{"pattern": "budget", "crdt_type": "counter", "min": 0}]})
-        self.bob.state.increment("budget", 10)
-        replica = "00000000000000aa"
-        delta = {
-            "n": 1, "previous_hash": "0" * 16, "timestamp": "2026-01-01T00:00:00.000Z",
-            "ops": [{"state_key": "s", "ops": [{"op": "add", "element": "x"}]}],
-        }
-        self.assertEqual(self.alice.send_deltas(replica, [delta])["accepted_to"], 2)
-        self.assertEqual(self.alice.send_deltas(replica, [delta])["accepted_to"], 2)
-        self.assertEqual(self.swarm.state.value("s"), ["x"])
-        self.assertEqual(self.alice.reserve(replica, "budget", 4), {"down": 4, "up": 0})
-        self.assertEqual([one["replica"] for one in self.swarm.replicas()], [replica])
-        self.assertIsNone(self.swarm.replica("00000000000000bb"))
-        self.alice.close_replica(replica)
-        self.assertTrue(self.swarm.replica(replica)["closed"])
+    def test_log_backup_and_tokens(self) -> None:
+        for _ in range(3):
+            self.bob.state.increment("budget", 10)
         entries, following = self.swarm.log(limit=2)
         self.assertEqual([entry["revision"] for entry in entries], [1, 2])
         follow = self.swarm.follow_log(since=following)

@@ -70,12 +70,6 @@ METHODS = {
     "get questions/*/changes": Swarm.question_changes,
     "post questions/*/withdraw": Member.withdraw_question,
     "post read": Transaction.read_many,
-    "get replicas": Swarm.replicas,
-    "get replicas/*": Swarm.replica,
-    "delete replicas/*": Member.close_replica,
-    "post replicas/*/announce": Member.announce,
-    "post replicas/*/deltas": Member.send_deltas,
-    "post replicas/*/resolve": Member.resolve_delta,
     "get reservations": Swarm.reservations,
     "post reservations": Member.lock,
     "post reservations/release": Member.unlock,
@@ -92,7 +86,6 @@ METHODS = {
     "post state/*/merge": State.merge,
     "post state/*/ops": State.perform,
     "post state/*/read": State.transact,
-    "post state/*/rights": Member.reserve,
     "post state/*/sync": State.sync,
     "post sync/*/responses": Member.answer,
     "get tasks": Swarm.tasks,
@@ -125,7 +118,8 @@ REASONS = {
     "For monitoring systems and code generators.": ["get /healthz", "get /readyz", "get /metrics", "get /openapi.json"],
     "Every call that takes a task also accepts its number or name.": ["get lookup"],
     "MCP servers stay online this way. A program uses `alive`.": ["get agents/*/presence"],
-    "The copies of clients up to 0.4.0 use this stream.": ["get state/*/events"],
+    "Operators use `moai-flow replicas`.": [
+        "get replicas", "get replicas/*", "delete replicas/*", "post replicas/*/deltas", "post replicas/*/resolve"],
     "The edit guard records collisions. `lock` records its own.": ["post reservations/conflicts"],
 }
 

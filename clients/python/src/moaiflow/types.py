@@ -972,24 +972,6 @@ class LogEntry(_LogEntryBase, total=False):
     writes: list[dict[str, Any]]
 
 
-class _ReplicaStatusBase(TypedDict):
-    accepted_to: int
-    agent_id: str
-    announced_to: int
-    closed: bool
-    hash: str
-    last_seen: str
-    more_refused: int
-    recent: list[dict[str, Any]]
-    refused: list[dict[str, Any]]
-    replica: str
-    rights: dict[str, Any]
-
-
-class ReplicaStatus(_ReplicaStatusBase, total=False):
-    only_announced: bool
-
-
 class _TopologyBase(TypedDict):
     agents: list[dict[str, Any]]
     link_count: int

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING
 from .._core.models import JSON, Lease
 from .._workers.task_retries import _TaskRetries
 from ..types import Task
+from .full_syncs import _AsyncFullSyncs
 from .locks import _AsyncLocks
 from .mail import _AsyncMail
 from .memory import AsyncMemory
 from .presence import _AsyncPresence
-from .replicas import _AsyncReplicas
 from .state import AsyncState
 from .tasks import _AsyncTasks
 from .votes import _AsyncVotes
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from .swarm import AsyncSwarm
 
 
-class AsyncMember(_AsyncPresence, _AsyncTasks, _AsyncLocks, _AsyncMail, _AsyncVotes, _AsyncReplicas):
+class AsyncMember(_AsyncPresence, _AsyncTasks, _AsyncLocks, _AsyncMail, _AsyncVotes, _AsyncFullSyncs):
     """An agent in a swarm. All its writes carry its name. Get it from `AsyncSwarm.join`.
 
     `state` reads and writes the shared state, and `memory` reads and writes named values in namespaces.

@@ -27,7 +27,6 @@ from ..types import (
     Proposal,
     ProposalSummary,
     Question,
-    ReplicaStatus,
     Reservation,
     SearchResults,
     SwarmStatus,
@@ -137,14 +136,6 @@ class AsyncSwarm:
         The request is not retried if its response is lost, because a second trim would erase newer history too.
         """
         return await self._call("POST", "/trim", timeout=self.hub.timeout + _TRIM_TIMEOUT, has="horizon")
-
-    async def replicas(self) -> list[ReplicaStatus]:
-        """Returns the offline replicas that the journal knows."""
-        return [replica async for replica in self._pages("/replicas", "replicas")]
-
-    async def replica(self, id: str) -> ReplicaStatus | None:
-        """Returns an offline replica, or None if it is unknown."""
-        return await self._find(f"/replicas/{_quote(id)}", "unknown_replica", has="replica")
 
     async def agents(self) -> list[AgentStatus]:
         """Returns the registered agents with their health, sorted by name."""

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING
 from .._core.models import JSON, Lease
 from .._workers.task_retries import _TaskRetries
 from ..types import Task
+from .full_syncs import _FullSyncs
 from .locks import _Locks
 from .mail import _Mail
 from .memory import Memory
 from .presence import _Presence
-from .replicas import _Replicas
 from .state import State
 from .tasks import _Tasks
 from .votes import _Votes
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from .swarm import Swarm
 
 
-class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
+class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _FullSyncs):
     """An agent in a swarm. All its writes carry its name. Get it from `Swarm.join`.
 
     `state` reads and writes the shared state, and `memory` reads and writes named values in namespaces.

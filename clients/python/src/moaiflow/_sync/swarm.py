@@ -28,7 +28,6 @@ from ..types import (
     Proposal,
     ProposalSummary,
     Question,
-    ReplicaStatus,
     Reservation,
     SearchResults,
     SwarmStatus,
@@ -138,14 +137,6 @@ class Swarm:
         The request is not retried if its response is lost, because a second trim would erase newer history too.
         """
         return self._call("POST", "/trim", timeout=self.hub.timeout + _TRIM_TIMEOUT, has="horizon")
-
-    def replicas(self) -> list[ReplicaStatus]:
-        """Returns the offline replicas that the journal knows."""
-        return [replica for replica in self._pages("/replicas", "replicas")]
-
-    def replica(self, id: str) -> ReplicaStatus | None:
-        """Returns an offline replica, or None if it is unknown."""
-        return self._find(f"/replicas/{_quote(id)}", "unknown_replica", has="replica")
 
     def agents(self) -> list[AgentStatus]:
         """Returns the registered agents with their health, sorted by name."""

@@ -1,12 +1,11 @@
-# mypy: warn-return-any=False
-"""Offline replicas and full syncs."""
+"""Answers full syncs with a handler."""
 
 from __future__ import annotations
 
 import contextlib
 from collections.abc import Awaitable, Callable
 
-from .._core.encoding import _idempotency_key, _quote, _timestamp, _without_none
+from .._core.encoding import _timestamp, _without_none
 from .._core.errors import HubError, Unreachable, _log
 from .._core.models import JSON, Answer
 from .._typed.stored_values import _stored_value
@@ -14,42 +13,8 @@ from .agent import _AsyncAgent
 from .concurrency import _AsyncExecutor
 
 
-class _AsyncReplicas(_AsyncAgent):
-    """A member's calls for offline replicas and full syncs."""
-
-    async def reserve(
-        self, replica: str, key: str, amount: int = 0, up: int = 0, *, id: str | None = None
-    ) -> dict[str, JSON]:
-        """Reserves part of a bounded counter's range for offline use, and returns the replica's total reservation."""
-        fields = {"replica": replica, "amount": amount, "up": up}
-        response = await self._post(f"/state/{_quote(key)}/rights", fields, id, has="reserved")
-        return dict(response["reserved"])
-
-    async def send_deltas(self, replica: str, deltas: list[dict[str, JSON]]) -> dict[str, JSON]:
-        """Uploads the writes of one of this agent's offline replicas. A delta that is sent twice is applied once.
-
-        `replica` is a random id of 16 hexadecimal digits. Each delta is applied atomically:
-
-            {"n": 1, "previous_hash": "0" * 16, "timestamp": "2026-01-01T00:00:00.000Z",
-             "ops": [{"state_key": "seen", "ops": [{"op": "add", "element": "x"}]}]}
-
-        In the next request, `n` is the response's `accepted_to` plus 1, and `previous_hash` is its `hash`.
-        """
-        return await self._post(f"/replicas/{_quote(replica)}/deltas", {"deltas": deltas}, has="accepted_to")
-
-    async def announce(self, replica: str, n: int) -> None:
-        """Reports that this agent has seen a replica's writes up to delta `n`, which the hub may not have."""
-        await self._post(f"/replicas/{_quote(replica)}/announce", {"n": n}, has="announced")
-
-    async def resolve_delta(self, replica: str, n: int) -> None:
-        """Removes a delta from the replica's list of rejected deltas."""
-        await self._post(f"/replicas/{_quote(replica)}/resolve", {"n": n}, has="resolved")
-
-    async def close_replica(self, replica: str) -> None:
-        """Closes one of this agent's offline replicas, and frees its reservations."""
-        await self.swarm._call(
-            "DELETE", f"/replicas/{_quote(replica)}", query={"agent_id": self.agent}, key=_idempotency_key(),
-            has="closed")
+class _AsyncFullSyncs(_AsyncAgent):
+    """A member's part in full syncs."""
 
     async def answer(self, handler: Callable[[str], Awaitable[Answer | None]]) -> None:
         """Opens this agent's session, and answers each full sync with the result of `handler(key)`.
