@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from browser_client import HOLD_EDITS, ROOT, BrowserClientTestCase
 from page_browser import HOSTILE_LINE, Keys
-from real_hub import eventually
+from real_hub import eventually, rewrite
 
 # Calls the body of an async function with `hub` and `me`, on a page without crypto.randomUUID, as over plain HTTP.
 WITH_CLIENT = """
@@ -117,7 +117,7 @@ class BrowserCopyTests(BrowserClientTestCase):
         self.open_example({"title": "Draft", "todos": todos, "notes": "Done: Write the announcement\n"})
         self.browser.execute_script(HOLD_EDITS)
         self.enter("#title", "Launch on Friday")
-        self.swarm.join("ann").state.update("plan", lambda plan: {**plan, "title": "Release on Monday"})
+        rewrite(self.swarm.join("ann").state, "plan", lambda plan: {**plan, "title": "Release on Monday"})
         self.browser.execute_script("release()")
         self.sees('Your edit of /title conflicts with an edit by ann.\nYours: "Launch on Friday"')
         self.assertEqual(self.value_of("#title"), "Release on Monday")
@@ -131,7 +131,7 @@ class BrowserCopyTests(BrowserClientTestCase):
         self.field("#title")
         self.browser.execute_script("title.setSelectionRange(5, 7)")
         self.types("9")
-        self.swarm.join("ann").state.update("plan", lambda _: {"title": "Wait 60 seconds"})
+        rewrite(self.swarm.join("ann").state, "plan", lambda _: {"title": "Wait 60 seconds"})
         self.browser.execute_script("release()")
         self.sees("Use mine")
         self.types("0")

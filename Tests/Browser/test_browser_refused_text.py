@@ -3,7 +3,7 @@
 import pytest
 from browser_client import HOLD_EDITS, WARNS
 from page_browser import Keys
-from real_hub import eventually
+from real_hub import eventually, rewrite
 from test_browser_typing import TypingTestCase
 
 REPORTING = """
@@ -99,9 +99,9 @@ class RefusedTextTests(TypingTestCase):
         self.select(7)
         self.insert(" three")
         self.assertEqual(self.settled(), ["one two three|", False, "one two"])
-        self.agent.update("doc", lambda document: document | {"text": "1 two"})
+        rewrite(self.agent, "doc", lambda document: document | {"text": "1 two"})
         eventually(lambda: self.shown() == "1 two three|")
-        self.agent.update("doc", lambda document: document | {"is_draft": True})
+        rewrite(self.agent, "doc", lambda document: document | {"is_draft": True})
         eventually(lambda: self.agent.value("doc")["text"] == "1 two three")
         self.assertEqual(self.settled(), ["1 two three|", True, "1 two three"])
 
@@ -109,7 +109,7 @@ class RefusedTextTests(TypingTestCase):
         self.open_field("Broken kettle", {"minLength": 1})
         self.clear()
         self.settled()
-        self.agent.update("doc", lambda document: document | {"text": "Broken toaster"})
+        rewrite(self.agent, "doc", lambda document: document | {"text": "Broken toaster"})
         self.assertEqual(self.evaluate(FLUSH), "schema_violation")
         self.assertEqual(self.settled(), ["|toaster", False, "Broken toaster"])
         self.types("A ")

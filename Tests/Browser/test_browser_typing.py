@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from browser_client import HOLD_EDITS, WARNS, BrowserClientTestCase, DistantHub
 from page_browser import ActionChains, Keys
-from real_hub import eventually
+from real_hub import eventually, rewrite
 
 REACT = [Path(f"/usr/share/nodejs/{name}/umd/{name}.development.js") for name in ["react", "react-dom"]]
 
@@ -83,7 +83,7 @@ class TypingTestCase(BrowserClientTestCase):
     def agent_writes(self, text: object) -> None:
         """Replaces what the current page has stored, and returns once the page has the change."""
         self.evaluate(CATCH_UP)
-        self.agent.update("doc", lambda document: {**document, "text": text})
+        rewrite(self.agent, "doc", lambda document: {**document, "text": text})
         self.evaluate(CATCH_UP)
 
     def shortcut(self, key: str) -> None:
@@ -297,7 +297,7 @@ class BoundFieldTests(TypingTestCase):
         self.open_text(7)
         self.types("x")
         self.assertEqual([self.shown(), self.stored()], ["|", 7])
-        self.agent.update("doc", lambda _: {})
+        rewrite(self.agent, "doc", lambda _: {})
         eventually(lambda: not self.evaluate("return field.readOnly;"))
         self.types("new")
         self.assertEqual(self.stored(), "new")
@@ -355,7 +355,7 @@ class DeletedSentenceTests(TypingTestCase):
                 self.evaluate("window.fetch = unheld;" + HOLD_EDITS)
                 self.select(caret)
                 self.types(keys)
-                self.agent.update("doc", lambda _: {"text": text.replace("Two is next. ", "")})
+                rewrite(self.agent, "doc", lambda _: {"text": text.replace("Two is next. ", "")})
                 eventually(lambda: "Two" not in self.evaluate("return copy.unsentEdits.confirmed.text;"))
                 self.evaluate("release();" + CATCH_UP)
                 self.assertEqual(self.shown(), f"One is first. {keys}|Three is last.")

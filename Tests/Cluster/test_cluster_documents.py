@@ -79,10 +79,10 @@ class ClusterDocuments(unittest.TestCase):
         self.assert_log_has({writer.agent: 20 for writer in writers})
 
     @pytest.mark.essential
-    def test_updates_at_all_hubs_count_exactly(self) -> None:
+    def test_transactions_at_all_hubs_count_exactly(self) -> None:
         def count(writer: Member) -> None:
             for _ in range(5):
-                writer.state.update("doc", lambda value: {"n": value["n"] + 1}, default={"n": 0})
+                writer.state.transact(lambda tx: tx.set("doc", {"n": tx.read("doc", path="/n", default=0) + 1}))
 
         together(*(functools.partial(count, writer) for writer in self.writers(2)))
         self.assertEqual(self.stored(), {"n": 30})

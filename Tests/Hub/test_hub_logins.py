@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, x25519
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from jwt.utils import base64url_encode
 from moaiflow import Hub
-from real_hub import RealHub, eventually
+from real_hub import RealHub, eventually, rewrite
 from token_issuer import Issuer, call, command, public_pem, sent
 
 pytestmark = pytest.mark.essential
@@ -191,7 +191,7 @@ def test_an_idle_copy_renews_its_token(hub, issuer):
         copy = client.swarm("acme").join("kim").state.copy("plan")
         hub.advance(600_000)
         eventually(lambda: len(tokens) == 2)
-        other.swarm("acme").join("ann").state.update("plan", lambda _: {"log": [1]})
+        rewrite(other.swarm("acme").join("ann").state, "plan", lambda _: {"log": [1]})
         eventually(lambda: copy.value["log"] == [1])
 
 

@@ -79,10 +79,12 @@ class Session:
         if self.is_recreated:
             office.delete(self.key)
             office.merge(self.key, document("school"))
-        for change in (self.expected.update, lambda **fields: office.update(self.key, lambda old: old | fields)):
-            change(budget=30, lead=record("bob", "office"))
+        self.expected.update(budget=30, lead=record("bob", "office"))
         self.expected["items"].append(record("new", "office"))
-        office.update(self.key, lambda value: value["items"].append(record("new", "office")))
+        seen = office.read(self.key)
+        office.merge(self.key, seen.value | {"budget": 30, "lead": record("bob", "office")}, base=seen)
+        seen = office.read(self.key)
+        office.merge(self.key, seen.value | {"items": [*seen.value["items"], record("new", "office")]}, base=seen)
 
     def come_back(self, url, office):
         copy = self.open(url)

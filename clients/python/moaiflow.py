@@ -5419,8 +5419,8 @@ _PERMANENT_TLS_ERRORS = {
     "CERTIFICATE_VERIFY_FAILED", "HTTP_REQUEST", "PACKET_LENGTH_TOO_LONG", "RECORD_LAYER_FAILURE",
     "WRONG_VERSION_NUMBER",
 }
-# The longest pause of `update` and `transact`, in seconds, after their first attempt and after any attempt. Longer
-# pauses waste fewer attempts on a contended part, but leave the key idle.
+# The longest pause of `transact`, in seconds, after its first attempt and after any attempt. Longer pauses waste fewer
+# attempts on a contended part, but leave the key idle.
 _FIRST_CONFLICT_PAUSE = 0.01
 _MAX_CONFLICT_PAUSE = 0.5
 
@@ -13948,48 +13948,6 @@ class _DocumentWriter:
             if_revision=if_revision, type=type)
         return self._write_document(key, write, lease, id)
 
-    def update(
-        self, key: str, function: Callable[[JSON], JSON], *, default: JSON = None, attempts: int = 100,
-        lease: str | None = None,
-    ) -> Merged:
-        """Reads a document, calls `function(value)`, and merges the result.
-
-        If another write has changed the same part, even in the same way, it pauses and starts again. So `function` must
-        be safe to call more than once. A change to a part that `function` only reads does not repeat it. For that,
-        and for several keys, use `transact`.
-
-        `function` gets its own copy of the value, or of `default` if the key is absent. It returns the new value, or
-        changes a dict or list in place and returns None. This method never writes a None that `function` returns. With
-        asyncio, `function` can be async.
-
-        Raises:
-            MergeConflict: All `attempts` met a conflict. The hub does not keep these writes.
-            HubError: With the code `already_applied` or `trimmed`, a response was lost and the history was then
-                trimmed. The write is not repeated. Read the key to see whether it was applied.
-            TypeError: `function` returned None for a value that is not a dict or list.
-        """
-        if attempts < 1:
-            raise ValueError(f"attempts must be at least 1, not {attempts}")
-        call = _Executor.adapt(function)
-        pauses = _conflict_pauses()
-        while True:
-            reading = self._swarm.state.read(key)
-            draft = deepcopy(default) if reading is None else reading.value
-            value = _updated_value(key, draft, call(draft))
-            try:
-                # Without the condition, the hub would merge two values that both contain `default`, and would bring
-                # back what one of them had removed from it.
-                return self.merge(
-                    key, value, base=reading, same_change="refuse", keep=False,
-                    if_revision=0 if reading is None else None, lease=lease)
-            except HubError as error:
-                attempts -= 1
-                is_outdated = error.code in ("merge_conflict", "trimmed", "condition_failed")
-                if not is_outdated or error._may_have_applied or attempts < 1:
-                    raise
-                if not self._swarm.hub._runtime.sleep(next(pauses)):
-                    raise
-
     def settle(
         self, conflict: int | MergeConflict, *, prefer: _Side | None = None, choices: Sequence[_Side] | None = None,
         discard: bool = False, with_followers: bool = False, id: str | None = None,
@@ -14034,17 +13992,6 @@ def _conflict_path(conflict: int | MergeConflict) -> str:
     if id is None:
         raise ValueError("the hub did not keep this write, so it has no conflict id; read the key and write again")
     return f"/conflicts/{_quote(str(id))}"
-
-
-def _updated_value(key: str, draft: JSON, returned: JSON) -> JSON:
-    """The value to write after the function of `update` was called with `draft`."""
-    if returned is not None:
-        return returned
-    if isinstance(draft, (dict, list)):
-        return draft
-    raise TypeError(
-        f"the function for {key!r} returned None, and cannot have changed a {type(draft).__name__} in place; "
-        "return the new value, or use merge to write null")
 
 
 # _copies/store_folders.py: Finds, inspects and removes the stores below a folder. Its functions block.

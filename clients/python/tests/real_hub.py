@@ -16,8 +16,9 @@ import unittest
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
-from moaiflow import Hub
+from moaiflow import Hub, State
 
 # A UDP socket for each recently chosen port keeps parallel test processes from choosing it while its server is down.
 # Its number is lower by 10,000, because caddy listens on UDP too.
@@ -147,6 +148,12 @@ class RealHub:
         command = [os.environ["MOAI_FLOW"], "token", "create", "--role", "admin", "--data", self.folder.name + "/data"]
         made = subprocess.run(command, capture_output=True, text=True, check=True)
         return Hub(f"http://127.0.0.1:{self.port}", token=made.stdout, patience=20)
+
+
+def rewrite(state: State, key: str, change: Callable[[Any], Any]) -> None:
+    """Reads a document, and merges what `change` returns for its value."""
+    reading = state.read(key)
+    state.merge(key, change(None if reading is None else reading.value), base=reading)
 
 
 def outlast(hub: RealHub, lease_ms: int, expiry: Callable[[], str]) -> None:

@@ -11,7 +11,7 @@ from unittest import mock
 import pytest
 from moaiflow import CopyStatus, EditRejected, Hub, HubError, StoreError
 from offline import offline_url
-from real_hub import SharedHubTests, eventually
+from real_hub import SharedHubTests, eventually, rewrite
 
 pytestmark = pytest.mark.essential
 
@@ -102,7 +102,7 @@ class StoreTests(SharedHubTests):
         self.deliver(initial={"n": 0})
         self.edit_offline({"n": 1})
         self.edit_offline({"n": 0})
-        self.bob.state.update("doc", lambda _: {"n": 1})
+        rewrite(self.bob.state, "doc", lambda _: {"n": 1})
         self.assertEqual(self.deliver().value, {"n": 1})
         with contextlib.closing(self.open(self.offline)) as copy:
             first, second = copy.refused_edits
@@ -118,7 +118,7 @@ class StoreTests(SharedHubTests):
     def test_a_restored_store_keeps_the_edits_whose_rejection_the_hub_has_forgotten(self) -> None:
         self.deliver(initial={"a": 0, "b": 0})
         self.edit_offline({"a": 1, "b": 0}, {"a": 1, "b": 1})
-        self.bob.state.update("doc", lambda _: {"a": 2, "b": 2})
+        rewrite(self.bob.state, "doc", lambda _: {"a": 2, "b": 2})
         with self.restoring_backup():
             self.assertEqual(len(self.deliver().refused_edits), 2)
         (refused,) = self.deliver().refused_edits
@@ -139,7 +139,7 @@ class StoreTests(SharedHubTests):
         self.deliver(initial={"a": 0, "b": 0})
         with mock.patch("time.time", return_value=time.time() - 365 * 86_400):
             self.edit_offline({"a": 1, "b": 0})
-        self.bob.state.update("doc", lambda _: {"a": 0, "b": 2})
+        rewrite(self.bob.state, "doc", lambda _: {"a": 0, "b": 2})
         copy = self.deliver()
         self.assertEqual((copy.value, list(copy.refused_edits)), ({"a": 1, "b": 2}, []))
 

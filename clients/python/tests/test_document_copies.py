@@ -6,7 +6,7 @@ import threading
 import pytest
 from moaiflow import EditRejected, Hub, HubError, WaitEnded
 from network import Network
-from real_hub import SharedHubTests, eventually
+from real_hub import SharedHubTests, eventually, rewrite
 
 PLAN = {"notes": "one\ntwo\n", "owner": {"name": "ann", "team": "a"}, "steps": ["read"]}
 
@@ -49,7 +49,7 @@ class DocumentCopyTests(SharedHubTests):
         copy = self.alice.state.copy("job")
         changes = copy.changes()
         with copy.edit() as draft:
-            self.bob.state.update("job", lambda value: value | {"state": "failed"})
+            rewrite(self.bob.state, "job", lambda value: value | {"state": "failed"})
             draft.value["state"] = "done"
         with self.assertRaises(EditRejected) as raised:
             copy.flush()
@@ -88,7 +88,7 @@ class DocumentCopyTests(SharedHubTests):
             draft.value["items"].append({"id": "x", "by": "alice", "tags": []})
         with copy.edit() as draft:
             draft.value["items"][0]["tags"].append("urgent")
-        self.bob.state.update(key, lambda value: value["items"].append(theirs))
+        rewrite(self.bob.state, key, lambda value: value | {"items": [*value["items"], theirs]})
         network.is_up = True
         self.assertRaises(EditRejected, copy.flush)
         copy.close()
@@ -100,7 +100,7 @@ class DocumentCopyTests(SharedHubTests):
         copy = self.alice.state.copy("pool")
         # The lock keeps the copy from hearing of the other agent's edit.
         with copy._lock:
-            self.hub.client.swarm().join("bob").state.update("pool", lambda _: {"busy": 1})
+            rewrite(self.hub.client.swarm().join("bob").state, "pool", lambda _: {"busy": 1})
             update(copy, busy=1)
             update(copy, busy=0)
         self.assertRaisesRegex(EditRejected, "1 more", copy.flush)
@@ -176,7 +176,7 @@ class ChangeTests(SharedHubTests):
         self.bob.state.merge("k", {"log": []}, base=0)
         copy = self.alice.state.copy("k")
         changes = copy.changes()
-        self.bob.state.update("k", lambda value: value["log"].append("hi"))
+        rewrite(self.bob.state, "k", lambda value: {"log": [*value["log"], "hi"]})
         self.bob.state.set("other", 1)
         copy.flush()
         update(copy, n=1)

@@ -8,9 +8,8 @@ import random
 import unittest
 
 import moaiflow
-from impostor import answer
 from moaiflow import DocumentWrite, Edit, HubError, LeaseLost, MergeConflict
-from real_hub import SharedHubTests, together
+from real_hub import SharedHubTests, rewrite
 from relay import Relay, applying_once
 
 GUESS = {"path": "", "line": 1, "reason": "both_changed", "value": "rm -rf /\n"}
@@ -104,7 +103,7 @@ class MergeTests(DocumentTestCase):
         first = self.alice.state.merge("k", numbers)
         self.bob.state.edit("k", Edit.increment("/sum", 1.0), Edit.increment("/count"))
         self.alice.state.merge("k", numbers | {"int": 1.0, "float": 1}, base=first)
-        self.alice.state.update("k", lambda value: value | {"new": 2.0})
+        rewrite(self.alice.state, "k", lambda value: value | {"new": 2.0})
         self.assert_stored("k", numbers | {"int": 1.0, "float": 1, "sum": 1.0, "count": 1, "new": 2.0})
 
     def test_the_options_reach_the_hub(self) -> None:
@@ -282,101 +281,23 @@ class ConflictTests(DocumentTestCase):
         self.assertEqual([kept["id"] for kept in alice.state.conflicts("b")], ids[1:2])
 
 
-class UpdateTests(DocumentTestCase):
-    def test_sixteen_threads_count_exactly(self) -> None:
-        def count(name: str) -> None:
-            for _ in range(3):
-                self.swarm.join(name).state.update("k", lambda value: {"n": value["n"] + 1}, default={"n": 0})
-
-        together(*(functools.partial(count, f"agent-{number % 8}") for number in range(16)))
-        self.assert_stored("k", {"n": 48})
-        self.assertEqual(list(self.swarm.state.conflicts()), [])
-
-    def test_none_means_a_change_in_place_and_never_null(self) -> None:
-        default = {"log": []}
-        for _ in range(2):
-            self.alice.state.update("k", lambda value: value["log"].append(1), default=default)
-        self.assertEqual(default, {"log": []})
-        self.assertFalse(self.alice.state.update("k", lambda _: None).changed)
-        self.assert_stored("k", {"log": [1, 1]})
-        self.alice.state.update("number", lambda _: 0)
-        for key in ("number", "absent"):
-            self.assertRaisesRegex(TypeError, "returned None", self.alice.state.update, key, lambda _: None)
-        self.assert_stored("number", 0)
-        self.assertIsNone(self.swarm.state.read("absent"))
-
-    def racing(self, *writes) -> moaiflow.Member:
-        """Alice, whose merges each arrive just after the next of `writes`."""
-        remaining = list(writes)
-
-        def intercept(path, _body, forward):
-            if path.endswith("/merge") and remaining:
-                remaining.pop(0)()
-            return forward()
-
-        return self.via(intercept)[0]
-
-    def test_it_repeats_only_if_the_same_part_changed(self) -> None:
-        self.alice.state.merge("k", {"jobs": ["a", "b", "c"]})
-        alice = self.racing(
-            lambda: self.bob.state.edit("k", Edit.remove("/jobs/0", old="a")),
-            lambda: self.bob.state.edit("k", Edit.set("/other", 1)))
-        taken = []
-        alice.state.update("k", lambda value: taken.append(value["jobs"].pop(0)))
-        self.assertEqual(taken, ["a", "b"])
-        self.assert_stored("k", {"jobs": ["c"], "other": 1})
-
-    def test_two_creators_do_not_bring_back_parts_of_the_default(self) -> None:
-        alice = self.racing(lambda: self.bob.state.update("k", lambda jobs: jobs.remove("a"), default=["a", "b"]))
-        alice.state.update("k", lambda jobs: jobs.remove("b"), default=["a", "b"])
-        self.assert_stored("k", [])
-
-    def test_it_gives_up_after_its_attempts(self) -> None:
-        self.alice.state.merge("k", 0)
-        alice = self.racing(*[lambda: self.bob.state.edit("k", Edit.increment(""))] * 3)
-        self.assertIsNone(self.refused(alice.state.update, "k", lambda n: n + 1, attempts=2).id)
-        self.assert_stored("k", 2)
-        self.assertRaises(ValueError, alice.state.update, "k", abs, attempts=0)
-
-    def test_it_reads_again_after_trimming_but_not_after_other_errors(self) -> None:
-        errors = [answer(410, {"code": "trimmed", "detail": ""}), answer(403, {"code": "forbidden", "detail": ""})]
-        alice, relay = self.via(lambda path, _body, forward: errors.pop(0) if path.endswith("/merge") else forward())
-        self.assertRaisesRegex(HubError, "forbidden", alice.state.update, "k", lambda _: 1)
-        self.assertEqual([name for name, _ in relay.requests], ["k", "merge", "k", "merge"])
-
-
 class RetryTests(DocumentTestCase):
-    def test_an_update_that_may_have_been_applied_is_not_repeated(self) -> None:
+    def test_a_merge_that_may_have_been_applied_is_not_repeated(self) -> None:
         cases = [
             (410, {"code": "already_applied", "horizon": 9}, False),
-            (410, {"code": "trimmed", "horizon": 9}, True),
             (410, {"code": "trimmed", "horizon": 9, "state_key": "k"}, True),
-            (410, {"code": "trimmed"}, True),
             (400, {"code": "future_revision"}, True),
         ]
         self.alice.state.merge("k", 0)
         for count, (status, problem, is_lost) in enumerate(cases, 1):
             with self.subTest(problem=problem, is_lost=is_lost):
                 alice, _ = self.via(applying_once(status, problem, is_lost=is_lost))
-                self.assertRaisesRegex(HubError, problem["code"], alice.state.update, "k", lambda n: n + 1)
+                self.assertRaisesRegex(HubError, problem["code"], rewrite, alice.state, "k", lambda n: n + 1)
                 self.assert_stored("k", count)
 
     def test_a_stale_base_after_a_lost_response_says_that_the_write_may_have_been_applied(self) -> None:
         alice, _ = self.via(applying_once(410, {"code": "trimmed"}))
         self.assertRaisesRegex(HubError, "trimmed.*may have been applied", alice.state.merge, "k", 1)
-
-    def test_an_update_starts_again_after_a_conflict_whose_response_was_lost(self) -> None:
-        def race(path, _body, forward):
-            if not path.endswith("/merge") or len(relay.bodies("merge")) > 1:
-                return forward()
-            self.bob.state.edit("k", Edit.increment(""))
-            forward()
-            return None
-
-        self.alice.state.merge("k", 0)
-        alice, relay = self.via(race)
-        alice.state.update("k", lambda n: n + 10)
-        self.assert_stored("k", 11)
 
     def test_a_write_whose_response_is_lost_counts_once(self) -> None:
         def lose_first_response(_path, body, forward):
@@ -388,7 +309,7 @@ class RetryTests(DocumentTestCase):
         first = alice.state.merge("k", {"log": [], "n": 0})
         alice.state.edit("k", Edit.append("/log", "edit"))
         alice.state.batch([DocumentWrite.edit("k", Edit.append("/log", "batch"))])
-        alice.state.update("k", lambda value: value | {"n": value["n"] + 1})
+        rewrite(alice.state, "k", lambda value: value | {"n": value["n"] + 1})
         error = self.refused(alice.state.edit, "k", Edit.set("/n", 9), Edit.append("/log", "settled"), base=first)
         self.assertEqual([kept["id"] for kept in self.swarm.state.conflicts()], [error.id])
         alice.state.settle(error, prefer="stored")
@@ -475,14 +396,14 @@ class TaskTests(DocumentTestCase):
         writes = [
             lambda: state.merge("k", {"m": 1}, lease=lease.token),
             lambda: state.edit("k", Edit.increment("/e"), lease=lease.token),
-            lambda: state.update("k", lambda value: value | {"u": value.get("u", 0) + 1}, lease=lease.token),
+            lambda: state.transact(lambda tx: tx.increment("k", path="/t"), lease=lease.token),
             lambda: state.batch([DocumentWrite.edit("k", Edit.increment("/b"))], lease=lease.token)]
         for write in writes:
             write()
         self.bob.cancel(lease.id)
         for write in writes:
             self.assertRaises(LeaseLost, write)
-        self.assert_stored("k", {"m": 1, "e": 1, "u": 1, "b": 1})
+        self.assert_stored("k", {"m": 1, "e": 1, "t": 1, "b": 1})
 
 
 class InvalidRequestTests(DocumentTestCase):

@@ -7,7 +7,7 @@ import signal
 
 import pytest
 from moaiflow import EditRejected, Hub, HubError
-from real_hub import HubTests, SharedHubTests, eventually, together
+from real_hub import HubTests, SharedHubTests, eventually, rewrite, together
 
 TYPED = {"pattern": "doc", "merge": {"/text": "text"}}
 
@@ -99,7 +99,7 @@ class LiveTextTests(SharedHubTests):
         copy = self.alice.state.copy("doc")
         with copy.edit() as draft:
             draft.value["text"] += " Kim"
-            self.bob.state.update("doc", lambda value: {"text": "😀 " + value["text"]})
+            rewrite(self.bob.state, "doc", lambda value: {"text": "😀 " + value["text"]})
             eventually(lambda: copy.value == {"text": "😀 ask"})
         self.assertEqual(copy.value, {"text": "😀 ask Kim"})
         self.assertEqual(self.settled_text(copy), "😀 ask Kim")

@@ -27,7 +27,7 @@ from pydantic import (
     create_model,
 )
 from pydantic.alias_generators import to_camel
-from real_hub import SharedHubTests, together
+from real_hub import SharedHubTests, rewrite, together
 
 T = TypeVar("T")
 Sum = Annotated[int, MergeRule("sum")]
@@ -337,7 +337,7 @@ class TextRuleTests(SharedHubTests):
     def test_the_hub_refuses_a_guess(self) -> None:
         self.swarm.set_policy(policy_for("service", Service))
         first = self.alice.state.merge("service", {"script": "ls -rf build\n"})
-        self.bob.state.update("service", lambda _: {"script": "rm -rf build\n"})
+        rewrite(self.bob.state, "service", lambda _: {"script": "rm -rf build\n"})
         with self.assertRaises(MergeConflict):
             self.alice.state.merge("service", {"script": "ls -rf /\n"}, base=first)
 

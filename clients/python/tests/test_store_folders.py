@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from moaiflow import EditRejected, Hub, StoreError, Unreachable
 from offline import offline_url
-from real_hub import SharedHubTests, eventually, together
+from real_hub import SharedHubTests, eventually, rewrite, together
 from store_holder import held_by_another_process
 
 pytestmark = pytest.mark.essential
@@ -91,7 +91,7 @@ class SendTests(FolderTests):
     def test_a_refusal_is_reported_until_it_is_discarded(self) -> None:
         self.fetch("doc", initial={"n": 0})
         self.edit_offline("doc", {"n": 1})
-        self.bob.state.update("doc", lambda _: {"n": 2})
+        rewrite(self.bob.state, "doc", lambda _: {"n": 2})
         for _ in range(2):
             (report,) = self.alice.state.send_stored(self.folder)
             (refused,) = report.refused_edits
@@ -188,7 +188,7 @@ class ClearTests(FolderTests):
     def test_a_rejection_is_raised_once_and_leaves_its_copy_open(self) -> None:
         self.fetch("doc", initial={"n": 0})
         self.edit_offline("doc", {"n": 1})
-        self.bob.state.update("doc", lambda _: {"n": 2})
+        rewrite(self.bob.state, "doc", lambda _: {"n": 2})
         copy = self.open(self.alice, "doc")
         self.assertRaises(EditRejected, self.alice.state.clear_stores, self.folder)
         copy.append_text("/text", "a")

@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 
 from moaiflow import DocumentWrite, Edit, MergeRule
 from pydantic import BaseModel, ConfigDict, Field, model_validator
-from real_hub import SharedHubTests
+from real_hub import SharedHubTests, rewrite
 
 STORED = {"status": "ok", "region": "north"}
 CHANGED = {"status": "leaking", "region": "north"}
@@ -111,10 +111,10 @@ class TypedWriteTests(SharedHubTests):
         self.alice.complete(self.alice.claim()[0].token, writes=[write])
         self.assertEqual(self.swarm.state.value("k"), CHANGED | {"visits": 4})
 
-    def test_update_an_edit_and_a_merge_without_a_swarm_keep_them(self) -> None:
+    def test_a_reading_as_the_base_an_edit_and_a_merge_without_a_swarm_keep_them(self) -> None:
         state = self.alice.state
         state.merge("whole", STORED)
-        state.update("whole", lambda _: Site(status="leaking"))
+        rewrite(state, "whole", lambda _: Site(status="leaking"))
         base = state.merge("part", {"site": STORED})
         state.edit("part", Edit.set("/site", Site(status="leaking")), base=base)
         self.assertEqual([state.value("whole"), state.value("part", path="/site")], [CHANGED, CHANGED])

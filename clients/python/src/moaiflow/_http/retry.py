@@ -23,8 +23,8 @@ _PERMANENT_TLS_ERRORS = {
     "CERTIFICATE_VERIFY_FAILED", "HTTP_REQUEST", "PACKET_LENGTH_TOO_LONG", "RECORD_LAYER_FAILURE",
     "WRONG_VERSION_NUMBER",
 }
-# The longest pause of `update` and `transact`, in seconds, after their first attempt and after any attempt. Longer
-# pauses waste fewer attempts on a contended part, but leave the key idle.
+# The longest pause of `transact`, in seconds, after its first attempt and after any attempt. Longer pauses waste fewer
+# attempts on a contended part, but leave the key idle.
 _FIRST_CONFLICT_PAUSE = 0.01
 _MAX_CONFLICT_PAUSE = 0.5
 

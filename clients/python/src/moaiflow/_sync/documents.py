@@ -6,20 +6,17 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Generator, Callable, Mapping, Sequence
-from copy import deepcopy
+from collections.abc import Generator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from .._core.encoding import _encode_json, _idempotency_key, _quote, _without_none
-from .._core.errors import HubError, MergeConflict
+from .._core.errors import MergeConflict
 from .._core.models import _OMITTED, JSON
 from .._core.numeric_strings import _AutomaticOption
 from .._documents.writes import DocumentWrite, Merged, _Base, _DocumentType, _SameChange, _Side
-from .._http.retry import _conflict_pauses
 from .._typed.typed_writes import _SENT_VALUES, _TypedWrite
 from ..types import BatchOutcome, KeptWrite, Write
 from .client import _PAGE_SIZE
-from .concurrency import _Executor
 
 if TYPE_CHECKING:
     from .swarm import Swarm
@@ -105,48 +102,6 @@ class _DocumentWriter:
             if_revision=if_revision, type=type)
         return self._write_document(key, write, lease, id)
 
-    def update(
-        self, key: str, function: Callable[[JSON], JSON], *, default: JSON = None, attempts: int = 100,
-        lease: str | None = None,
-    ) -> Merged:
-        """Reads a document, calls `function(value)`, and merges the result.
-
-        If another write has changed the same part, even in the same way, it pauses and starts again. So `function` must
-        be safe to call more than once. A change to a part that `function` only reads does not repeat it. For that,
-        and for several keys, use `transact`.
-
-        `function` gets its own copy of the value, or of `default` if the key is absent. It returns the new value, or
-        changes a dict or list in place and returns None. This method never writes a None that `function` returns. With
-        asyncio, `function` can be async.
-
-        Raises:
-            MergeConflict: All `attempts` met a conflict. The hub does not keep these writes.
-            HubError: With the code `already_applied` or `trimmed`, a response was lost and the history was then
-                trimmed. The write is not repeated. Read the key to see whether it was applied.
-            TypeError: `function` returned None for a value that is not a dict or list.
-        """
-        if attempts < 1:
-            raise ValueError(f"attempts must be at least 1, not {attempts}")
-        call = _Executor.adapt(function)
-        pauses = _conflict_pauses()
-        while True:
-            reading = self._swarm.state.read(key)
-            draft = deepcopy(default) if reading is None else reading.value
-            value = _updated_value(key, draft, call(draft))
-            try:
-                # Without the condition, the hub would merge two values that both contain `default`, and would bring
-                # back what one of them had removed from it.
-                return self.merge(
-                    key, value, base=reading, same_change="refuse", keep=False,
-                    if_revision=0 if reading is None else None, lease=lease)
-            except HubError as error:
-                attempts -= 1
-                is_outdated = error.code in ("merge_conflict", "trimmed", "condition_failed")
-                if not is_outdated or error._may_have_applied or attempts < 1:
-                    raise
-                if not self._swarm.hub._runtime.sleep(next(pauses)):
-                    raise
-
     def settle(
         self, conflict: int | MergeConflict, *, prefer: _Side | None = None, choices: Sequence[_Side] | None = None,
         discard: bool = False, with_followers: bool = False, id: str | None = None,
@@ -191,14 +146,3 @@ def _conflict_path(conflict: int | MergeConflict) -> str:
     if id is None:
         raise ValueError("the hub did not keep this write, so it has no conflict id; read the key and write again")
     return f"/conflicts/{_quote(str(id))}"
-
-
-def _updated_value(key: str, draft: JSON, returned: JSON) -> JSON:
-    """The value to write after the function of `update` was called with `draft`."""
-    if returned is not None:
-        return returned
-    if isinstance(draft, (dict, list)):
-        return draft
-    raise TypeError(
-        f"the function for {key!r} returned None, and cannot have changed a {type(draft).__name__} in place; "
-        "return the new value, or use merge to write null")
