@@ -1310,7 +1310,7 @@ class Lease(Generic[_Payload_co]):
     last_failure: Failure | None = field(default=None, hash=False)
     # The local clocks when the claim was sent. The lease lasts at least `lease_ms` from then.
     _requested_at: tuple[float, float] = field(default=(-math.inf, -math.inf), repr=False, compare=False)
-    # The short id that people see. None for a task of an earlier release, until the next task is added.
+    # The short id that people see. None for a task that was stored without one, until the next task is added.
     number: int | None = None
     # Notes from earlier holders and from people, oldest first: `agent_id`, `text` and `time`.
     notes: tuple[Note, ...] = field(default=(), hash=False)
@@ -1556,8 +1556,7 @@ def _timestamp(moment: str | datetime.datetime | None) -> str | None:
             return moment if parsed.tzinfo is None else parsed.isoformat(timespec="milliseconds")
         return moment
     if moment is not None and getattr(moment, "tzinfo", None) is None:
-        # The tests of earlier releases match this wording.
-        raise ValueError(f"{moment} must say its time zone, as datetime.now(timezone.utc) does")
+        raise ValueError(f"{moment} has no time zone; pass a time such as datetime.now(timezone.utc)")
     return None if moment is None else moment.isoformat(timespec="milliseconds")
 
 
@@ -1770,23 +1769,8 @@ class EditRejected(_PrintableError):
             self._patch = patch = patch()
         return patch
 
-    @patch.setter
-    def patch(self, patch: list[dict[str, JSON]]) -> None:
-        self._patch = patch
-
     def _message(self) -> str:
         return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")
-
-
-class _EditTooLarge(EditRejected, ValueError):
-    """The copy has refused an edit that the hub would reject for its size. Programs catch either base class."""
-
-    def __init__(self, detail: str) -> None:
-        super().__init__("value_too_large", detail, [])
-        self.args = (detail,)
-
-    def _message(self) -> str:
-        return self.detail
 
 
 class StoreError(_PrintableError):
@@ -2765,16 +2749,16 @@ def _patched(value: JSON, patch: Sequence[_Step]) -> JSON:
     return patcher.finish()
 
 
-def _released_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
+def _line_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
     """Returns a patch that fits `value` in the form that programs see, which has no text steps."""
     if not any("at" in step for step in patch):
         return patch
     patcher = _Patcher(value)
-    released = []
+    steps = []
     for step in patch:
-        released.append(_line_step(patcher.text_at(step["path"]), step) if "at" in step else step)
+        steps.append(_line_step(patcher.text_at(step["path"]), step) if "at" in step else step)
         patcher.apply(step)
-    frozen: list[_Step] = _freeze(released)
+    frozen: list[_Step] = _freeze(steps)
     return frozen
 
 
@@ -2794,7 +2778,7 @@ def _joined_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
 
 
 @dataclass(eq=False)
-class _ReleasedPatch:
+class _LinePatch:
     """Converts a patch on demand, because each key of a rejected run would otherwise hold its line twice."""
 
     value: JSON
@@ -2805,7 +2789,7 @@ class _ReleasedPatch:
 
     def __call__(self) -> list[_Step]:
         value = _patched(self.value, self.steps[:self.count])
-        return _released_patch(value, _joined_patch(value, self.patch))
+        return _line_patch(value, _joined_patch(value, self.patch))
 
     def __reduce__(self) -> tuple[Any, ...]:
         return list, (self(),)
@@ -4587,7 +4571,7 @@ class _StateEncoder:
         if not dataclasses.is_dataclass(type(instance)):
             return _to_json(instance)
         try:
-            # Released programs expect the JSON of a plain dataclass, without pydantic's aliases and serializers.
+            # A dataclass is sent as an object with its fields, without pydantic's aliases and serializers.
             return json.loads(_encode_json(self._encode_dataclass(instance)))
         except TypeError:
             return _adapter_for(model).dump_python(instance, mode="json", by_alias=True, round_trip=True)
@@ -7019,7 +7003,7 @@ class _ChangeQueue:
         if not self._changes:
             return None
         change = self._changes.popleft()
-        patch = _released_patch(self._value, change.patch)
+        patch = _line_patch(self._value, change.patch)
         self._value = _patched(self._value, change.patch) if self._changes else _ABSENT
         return change if patch is change.patch else replace(change, patch=patch)
 
@@ -7197,6 +7181,55 @@ class _StatusQueue:
             return None
         self._seen = self._current()
         return self._seen
+
+
+# _copies/copy_policy.py: The settings of a swarm that a copy must know: the size limit, and which strings are typed
+# texts.
+
+# The limit until the hub has stated that of the swarm.
+_DEFAULT_VALUE_BYTES = 8 << 20
+# The most paths that a copy remembers from the rules of its edits.
+_MAX_EDIT_TEXTS = 256
+
+
+class _CopyPolicy:
+    def __init__(self) -> None:
+        # The patterns to which the copy's edits have given the rule `text`, oldest first.
+        self._edit_texts: dict[str, tuple[list[str], bool]] = {}
+        self.update({"value_bytes": _DEFAULT_VALUE_BYTES, "texts": []})
+
+    def update(self, fields: dict[str, JSON]) -> None:
+        """Takes the `policy` of an update."""
+        self.fields = fields
+        self.value_bytes: int = fields["value_bytes"]
+        self._texts = [(_path_segments(text["path"]), bool(text["typed"])) for text in fields["texts"]]
+        self._texts += self._edit_texts.values()
+        # A run asks about one path many times.
+        self._last_answer: tuple[str | None, bool] = (None, False)
+
+    def add_texts(self, rules: dict[str, str]) -> None:
+        for path, rule in rules.items():
+            if rule == "text" and path not in self._edit_texts:
+                self._edit_texts[path] = (_path_segments(path), True)
+                if len(self._edit_texts) > _MAX_EDIT_TEXTS:
+                    del self._edit_texts[next(iter(self._edit_texts))]
+                self.update(self.fields)
+
+    def is_typed(self, path: str) -> bool:
+        if path != self._last_answer[0]:
+            segments = _path_segments(path)
+            answers = (is_typed for pattern, is_typed in self._texts if _matches_pattern(segments, pattern))
+            self._last_answer = (path, next(answers, False))
+        return self._last_answer[1]
+
+    def is_typing(self, patch: Sequence[_Step] | None) -> bool:
+        """Returns whether the patch has only text steps in typed texts."""
+        return patch is not None and all("at" in step and self.is_typed(step["path"]) for step in patch)
+
+
+def _matches_pattern(segments: list[str], pattern: list[str]) -> bool:
+    return len(segments) == len(pattern) and all(
+        wanted in ("*", segment) for segment, wanted in zip(segments, pattern, strict=True))
 
 
 # _diffs/moves.py: Moves a copy's steps and foreign steps past each other (docs/internals/CopyProtocol.md, "Moving a
@@ -7433,7 +7466,7 @@ class _PendingEdit:
     is_decided: bool = False
     rejection: EditRejected | None = None
     # Set with the rejection.
-    released_patch: _ReleasedPatch | None = None
+    line_patch: _LinePatch | None = None
 
     @property
     def preview(self) -> list[_Step] | None:
@@ -7580,57 +7613,6 @@ class _AppendBurst:
         self.size = size
         self.appended_at = now
         return _PendingEdit(number, None, now, [], patch, [], self.held, rules=self.target.rules, continues_run=True)
-
-
-# _copies/copy_policy.py: The settings of a swarm that a copy must know: the size limit, and which strings are typed
-# texts.
-
-# The limit of a swarm whose hub has not stated one.
-_DEFAULT_VALUE_BYTES = 512 << 10
-# The most paths that a copy remembers from the rules of its edits.
-_MAX_EDIT_TEXTS = 256
-
-
-class _CopyPolicy:
-    def __init__(self) -> None:
-        # The patterns to which the copy's edits have given the rule `text`, oldest first.
-        self._edit_texts: dict[str, tuple[list[str], bool]] = {}
-        self.update({"value_bytes": _DEFAULT_VALUE_BYTES, "texts": []})
-
-    def update(self, fields: dict[str, JSON]) -> None:
-        """Takes the `policy` of an update."""
-        self.fields = fields
-        self.value_bytes: int = fields["value_bytes"]
-        self.takes_edit_rules: bool = fields.get("edit_rules", False)
-        self._texts = [(_path_segments(text["path"]), bool(text["typed"])) for text in fields["texts"]]
-        if self.takes_edit_rules:
-            self._texts += self._edit_texts.values()
-        # A run asks about one path many times.
-        self._last_answer: tuple[str | None, bool] = (None, False)
-
-    def add_texts(self, rules: dict[str, str]) -> None:
-        for path, rule in rules.items():
-            if rule == "text" and path not in self._edit_texts:
-                self._edit_texts[path] = (_path_segments(path), True)
-                if len(self._edit_texts) > _MAX_EDIT_TEXTS:
-                    del self._edit_texts[next(iter(self._edit_texts))]
-                self.update(self.fields)
-
-    def is_typed(self, path: str) -> bool:
-        if path != self._last_answer[0]:
-            segments = _path_segments(path)
-            answers = (is_typed for pattern, is_typed in self._texts if _matches_pattern(segments, pattern))
-            self._last_answer = (path, next(answers, False))
-        return self._last_answer[1]
-
-    def is_typing(self, patch: Sequence[_Step] | None) -> bool:
-        """Returns whether the patch has only text steps in typed texts."""
-        return patch is not None and all("at" in step and self.is_typed(step["path"]) for step in patch)
-
-
-def _matches_pattern(segments: list[str], pattern: list[str]) -> bool:
-    return len(segments) == len(pattern) and all(
-        wanted in ("*", segment) for segment, wanted in zip(segments, pattern, strict=True))
 
 
 # _copies/previews.py: The value that a map, register or document shows (docs/internals/CopyProtocol.md, "The value that
@@ -8178,7 +8160,7 @@ class _EditLog:
             # Content that is not valid Unicode must raise here, also if the copy will not show it.
             _growth(draft.before, after, edit.patch)
         shown, steps = self._shown_with(edit, draft.before, after)
-        self._check_size(edit, draft.before, shown, steps if self._shown is draft.before else None)
+        self._check_size(shown, steps if self._shown is draft.before else None)
         if edit.patch:
             self._chain(edit, draft.before, after)
         preview = steps if self.kind == "document" and not edit.follows_rejected else None
@@ -8228,18 +8210,15 @@ class _EditLog:
             return _patched(self._shown, steps), steps
         return _overlay(self._shown, after, edit.paths), None
 
-    def _check_size(self, edit: _PendingEdit, began: JSON, shown: JSON, steps: list[_Step] | None) -> None:
+    def _check_size(self, shown: JSON, steps: list[_Step] | None) -> None:
         if self.kind == "counter":
             return
         before = self._meter.size_of(self._shown)
         size = self._meter.size_of(shown) if steps is None else before + _growth(self._shown, shown, steps)
         if size > self.policy.value_bytes and size > before:
-            error = _EditTooLarge(
+            raise ValueError(
                 f"with this edit, {self._key} would have {size} bytes, but the limit is {self.policy.value_bytes}; "
                 "use several keys, or raise the swarm's limits.value_bytes")
-            error.operations = edit.operations
-            error._patch = _ReleasedPatch(began, [], 0, edit.patch)
-            raise error
         self._meter.note(shown, size)
 
     def _chain(self, edit: _PendingEdit, before: JSON, after: JSON) -> None:
@@ -8328,8 +8307,8 @@ class _EditLog:
             self._previews.release(edit)
             if rejection is not None and rejection["first"] <= edit.number <= rejection["n"]:
                 edit.rejection = _rejection_of(edit, rejection)
-                edit.released_patch = _ReleasedPatch(self._first_before, steps, len(steps), edit.patch)
-                edit.rejection._patch = edit.released_patch
+                edit.line_patch = _LinePatch(self._first_before, steps, len(steps), edit.patch)
+                edit.rejection._patch = edit.line_patch
             edit.is_decided = True
             if edit.patch and self.pending:
                 steps += edit.patch
@@ -8433,7 +8412,7 @@ def _edits_of_one_form(log: _EditLog, now: float, has_base: bool) -> Iterator[di
     elif has_base and log.policy.is_typing(first.preview):
         for edit in itertools.takewhile(lambda edit: log.policy.is_typing(edit.preview), log.pending):
             fields: dict[str, JSON] = {"n": edit.number, "patch": edit.preview}
-            if edit.rules and log.policy.takes_edit_rules:
+            if edit.rules:
                 fields["rules"] = edit.rules
             yield fields
     else:
@@ -8468,7 +8447,7 @@ def _patch_fields(log: _EditLog, edit: _PendingEdit, lead: list[_Step]) -> dict[
         fields["follows_rejected"] = True
     if log.kind != "document":
         fields["overwrites"] = True
-    elif edit.rules and log.policy.takes_edit_rules:
+    elif edit.rules:
         fields["rules"] = edit.rules
     elif edit.has_numeric_strings:
         fields["same_change"] = "numeric_strings"
@@ -8999,7 +8978,7 @@ class _StoreReplay:
     def __init__(self) -> None:
         self.last: dict[str, JSON] = {"cursor": None, "decided": 0, "sent": 0}
         # A copy that has never connected assumes the settings of a new swarm.
-        self.policy: dict[str, JSON] = {"value_bytes": 8 << 20, "texts": [], "edit_rules": True}
+        self.policy: dict[str, JSON] = _CopyPolicy().fields
         self.edits: collections.OrderedDict[int, dict[str, JSON]] = collections.OrderedDict()
         self.refused: dict[int, RefusedEdit] = {}
         self._steps: list[_Step] = []
@@ -9050,7 +9029,7 @@ def _refused_patch(edits: list[_PendingEdit]) -> list[_Step]:
     patch = []
     for group in _chained_groups(edits):
         steps = [step for edit in group for step in edit.patch]
-        if (first := group[0].released_patch) is not None:
+        if (first := group[0].line_patch) is not None:
             patch += replace(first, patch=steps)()
     return patch
 
@@ -9842,10 +9821,6 @@ class _LiveCopy(_LiveView[_ChangeQueue]):
         if effects is not None:
             self._report(effects, shown, self.state.edits.confirmed, self.agent)
         return effects is not None
-
-    def take_rejection(self) -> EditRejected | None:
-        """Returns the rejections that no caller has learned of, as one error."""
-        return self.rejections.take_all()
 
     def _save(self, effects: _Effects) -> None:
         if self.store is not None:
@@ -13562,7 +13537,7 @@ class _CopyLifecycle(_ViewLifecycle[_LiveCopy]):
 
     def _take_rejection(self) -> EditRejected | None:
         with self._lock:
-            return self._live.take_rejection()
+            return self._live.rejections.take_all()
 
 
 # _sync/copies.py: A local copy of one key, which stays synchronized in the background.
@@ -13668,9 +13643,7 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
                 quantities = sealer.quantities | draft._quantities()
                 changes = _QuantityChanges(before, after, quantities) if quantities else None
                 draft._outcome = self._record_draft(opened, after, changes)
-                # Released programs may reuse parts of the other kinds' drafts.
-                if self.type == "document":
-                    sealer.close_containers()
+                sealer.close_containers()
             finally:
                 draft._close(self._shown)
         finally:
@@ -15030,7 +15003,7 @@ class Transaction:
     part that the function has not changed or edited.
     """
 
-    def __init__(self, swarm: Swarm, patience: float | None, *, completes_task: bool = False) -> None:
+    def __init__(self, swarm: Swarm, patience: float | None, *, completes_task: bool) -> None:
         self._swarm = swarm
         self._patience = patience
         self._calls = _Calls()

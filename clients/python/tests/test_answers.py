@@ -473,8 +473,8 @@ class ValueTests(unittest.TestCase):
                 "must be a string, not None": lambda: swarm.hub.swarm(None),
                 "must be a string, not 5": lambda: ann.state.set(5, 1),
                 "an id must be a string, not 7": lambda: ann.state.set("n", 1, id=7),
-                "2100-01-02 must say its time zone": lambda: ann.add_task(1, deadline=datetime.date(2100, 1, 2)),
-                "4102444800.5 must say its time zone": lambda: ann.add_task(1, not_before=4102444800.5),
+                "2100-01-02 has no time zone": lambda: ann.add_task(1, deadline=datetime.date(2100, 1, 2)),
+                "4102444800.5 has no time zone": lambda: ann.add_task(1, not_before=4102444800.5),
             }
             for said, call in calls.items():
                 with self.subTest(said), self.assertRaisesRegex((TypeError, ValueError), said):

@@ -102,6 +102,14 @@ class CopyTests(SharedHubTests):
         deepcopy(copy.value)["a"].append(2)
         self.assertEqual((str(copy.value), json.dumps(copy.value)), ("{'a': [1]}", '{"a": [1]}'))
 
+    def test_a_draft_of_any_kind_cannot_be_changed_after_its_block(self) -> None:
+        for kind, initial in [("document", []), ("set", []), ("register", []), ("map", {"a": []})]:
+            with self.subTest(kind):
+                with self.alice.state.copy(kind, kind, initial=initial).edit() as draft:
+                    items = draft.value["a"] if kind == "map" else draft.value
+                    items.append(1)
+                self.assertRaises(TypeError, items.append, 2)
+
     def test_invalid_and_abandoned_edits_change_nothing(self) -> None:
         for kind, *values in [
             ("counter", True, 1.5, 1 << 63), ("set", "a", list(range(10_000))), ("map", []),

@@ -13,7 +13,7 @@ from moaiflow._copies.live_copy import _LiveCopy
 from moaiflow._copies.value_sizes import _SizeMeter
 from moaiflow._core.frozen import _freeze
 from moaiflow._diffs.moves import _Collision, _move_past, _moved_patch
-from moaiflow._diffs.patches import _diff, _patched, _released_patch
+from moaiflow._diffs.patches import _diff, _line_patch, _patched
 
 PIECES = ["a", "a", "b", " ", "\n", "\r\n", '"', "é", "\u0301", "😀", "😁"]
 POLICY = {"value_bytes": 1 << 20, "texts": [{"path": "/typed", "typed": True}, {"path": "/list/*", "typed": True}]}
@@ -52,8 +52,8 @@ def edited(rng: random.Random, value):
     return _freeze(value)
 
 
-def apply_as_released(value, patch):
-    """Applies steps as a program of 0.5.0 would, without any code of the client."""
+def apply_as_program(value, patch):
+    """Applies steps as a program would, without any code of the client."""
     root = {"": json.loads(json.dumps(value))}
     for step in json.loads(json.dumps(patch)):
         assert step.keys() <= {"path", "index", "line", "old", "new"}
@@ -172,20 +172,20 @@ def test_random_edits_and_foreign_steps_keep_the_copy_consistent(seed) -> None:
         elif action == "deliver":
             session.deliver(rng.randint(1, 8))
         while action == "read" and (change := reader.take()):
-            read = apply_as_released(read, change.patch)
+            read = apply_as_program(read, change.patch)
         previewed = _patched(log.confirmed, [step for edit in log.pending for step in edit.preview or ()])
         assert log._previews.value == previewed
         if all(edit.preview is not None or edit.follows_rejected for edit in log.pending):
             assert log.value == previewed
     session.finish()
     while change := reader.take():
-        read = apply_as_released(read, change.patch)
+        read = apply_as_program(read, change.patch)
     assert log.value == read == session.values[-1]
     assert not log._previews.held
     for edit in filter(None, edits):
         before, after = session.drafts[edit.number]
         assert edit.is_decided
-        assert edit.rejection is None or apply_as_released(before, edit.rejection.patch) == after
+        assert edit.rejection is None or apply_as_program(before, edit.rejection.patch) == after
 
 
 @pytest.mark.parametrize("seed", range(20))
@@ -209,7 +209,7 @@ def test_typing_beside_foreign_insertions_shows_each_at_once_and_stays_in_one_pi
             rng.choice([session.send, lambda: session.deliver(3)])()
         assert session.log.value["typed"].count("😁") == session.log.confirmed["typed"].count("😁")
     session.finish()
-    assert session.copy.take_rejection() is None
+    assert session.copy.rejections.take_all() is None
     assert session.log.value["typed"].replace("😁", "") == f"[{typed}]"
     assert typed in session.log.value["typed"]
 
@@ -222,7 +222,7 @@ def test_moved_patches_commute_and_the_size_is_exact(seed) -> None:
     for _ in range(300):
         after = edited(rng, value)
         local, foreign = (_diff(value, each, lambda _: True) for each in (after, edited(rng, value)))
-        assert apply_as_released(value, _released_patch(value, local)) == after
+        assert apply_as_program(value, _line_patch(value, local)) == after
         assert meter.size_of(after) == len(json.dumps(after, ensure_ascii=False, separators=(",", ":")).encode())
         if len(foreign) == 1 and _moved_patch(local, foreign) is not None:
             moved, step = _move_past(local, foreign[0])
@@ -270,7 +270,7 @@ def test_large_edits_of_a_run_fill_a_request_with_about_one_mebibyte() -> None:
     assert len(session.state.next_request(0).body["edits"]) == 2
 
 
-def test_a_rejection_can_be_pickled_with_its_patch_in_the_released_form() -> None:
+def test_a_rejection_can_be_pickled_with_its_patch_in_whole_lines() -> None:
     session = Session({"plain": "a\nb"})
     edit = session.edit({"plain": "a\nbd"})
     session.send(rejects=lambda: True)

@@ -9,7 +9,7 @@ from moaiflow._copies.copy_policy import _CopyPolicy
 from moaiflow._copies.copy_state import _CopyState, _Effects, _MustReconnect
 from moaiflow._core.frozen import _ABSENT, _freeze
 from moaiflow._diffs.moves import _Collision, _move_steps
-from moaiflow._diffs.patches import _diff, _patched, _PatchMisfit, _released_patch
+from moaiflow._diffs.patches import _diff, _line_patch, _patched, _PatchMisfit
 
 VECTORS = Path(__file__).resolve().parents[3] / "Tests/CopyVectors"
 PATCHES = json.loads((VECTORS / "patches.json").read_text(encoding="utf-8"))
@@ -54,8 +54,8 @@ def test_misfit(case) -> None:
 
 
 @cases(PATCHES["released"])
-def test_released_form(case) -> None:
-    assert text(_released_patch(side(case, "old"), side(case, "patch"))) == text(case["released"])
+def test_whole_line_form(case) -> None:
+    assert text(_line_patch(side(case, "old"), side(case, "patch"))) == text(case["released"])
 
 
 @cases(PATCHES["moves"])

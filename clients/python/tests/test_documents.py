@@ -119,7 +119,7 @@ class MergeTests(DocumentTestCase):
         self.assertEqual((won.dropped_count, won.dropped[0]["stored"]), (1, 1))
         self.assert_stored("k", {"n": 5})
 
-    def test_a_read_still_equals_the_reading_of_a_write(self) -> None:
+    def test_a_read_equals_the_reading_of_a_write(self) -> None:
         written = self.alice.state.set("k", {"a": 1})
         self.assertEqual(self.swarm.state.read("k"), written.reading)
 
@@ -358,7 +358,7 @@ class TaskTests(DocumentTestCase):
         self.assert_stored("k", {"a": 5, "b": 2})
         self.assert_stored("n", 1)
 
-    def test_a_batch_still_takes_dataclasses(self) -> None:
+    def test_a_batch_takes_dataclasses(self) -> None:
         self.alice.state.batch([dataclasses.make_dataclass("Write", ["state_key", "value"])("k", 1)])
         self.assert_stored("k", 1)
 

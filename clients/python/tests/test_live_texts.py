@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import pickle
 import signal
 
 import pytest
@@ -42,7 +41,7 @@ class LiveTextTests(SharedHubTests):
         self.assertEqual([copy.value for copy in copies], [value] * len(copies))
         return value["text"]
 
-    def test_streamed_tokens_share_entries_and_listeners_get_the_released_steps(self) -> None:
+    def test_streamed_tokens_share_entries_and_listeners_get_whole_lines(self) -> None:
         writer, watcher = self.copies("title 😀\n", is_typed=False)
         changes = watcher.changes()
         tokens = [f"é{number}😀 " for number in range(2000)]
@@ -140,11 +139,8 @@ class LiveTextTests(SharedHubTests):
         with contextlib.closing(state.copy("doc")) as copy:
             for _ in range(221):
                 append(copy, '😀"\na')
-            with self.assertRaisesRegex(ValueError, "doc would have 2001 bytes, but the limit is 2000") as refused:
+            with self.assertRaisesRegex(ValueError, "doc would have 2001 bytes, but the limit is 2000"):
                 append(copy, "a")
-        error = pickle.loads(pickle.dumps(refused.exception))
-        self.assertIsInstance(error, EditRejected)
-        self.assertEqual((error.code, error.patch[0]["path"]), ("value_too_large", "/text"))
         self.assertEqual(len(state.value("doc")["text"]), 221 * 4)
 
     @pytest.mark.real_time

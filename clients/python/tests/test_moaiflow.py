@@ -342,7 +342,7 @@ class ClientTests(HubTests):
         for text in (soon, str(soon), soon.isoformat(), "2100-01-02T02:04:05.678Z"):
             with self.subTest(text):
                 self.assertEqual(self.alice.add_task(1, not_before=text)["not_before"], "2100-01-02T02:04:05.678Z")
-        with self.assertRaisesRegex(ValueError, r"must say its time zone, as datetime.now\(timezone.utc\) does"):
+        with self.assertRaisesRegex(ValueError, r"has no time zone; pass a time such as datetime.now"):
             self.alice.add_task(1, not_before=soon.replace(tzinfo=None))
 
     @unittest.skipUnless(socket.has_ipv6, "this system has no IPv6")

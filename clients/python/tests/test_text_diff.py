@@ -6,7 +6,7 @@ import random
 import re
 
 import pytest
-from moaiflow._diffs.patches import _diff, _patched, _ReleasedPatch
+from moaiflow._diffs.patches import _diff, _LinePatch, _patched
 from moaiflow._diffs.sequence_diff import _MyersSearch
 
 
@@ -73,5 +73,5 @@ def test_too_many_differences_become_one_step() -> None:
 
 
 def test_a_rejection_shows_no_intermediate_text() -> None:
-    patch = _ReleasedPatch("a 1 b", [], 0, checked_steps("a 1 b", "c 1 d"))
+    patch = _LinePatch("a 1 b", [], 0, checked_steps("a 1 b", "c 1 d"))
     assert patch() == [{"path": "", "old": "a 1 b", "new": "c 1 d"}]

@@ -1,4 +1,4 @@
-"""The methods of a transaction are wrapped, but programs see the `async def` methods of 0.7.0."""
+"""The methods of a transaction are wrapped, but `inspect` and `unittest.mock` see `async def` methods."""
 
 import asyncio
 import inspect

@@ -131,9 +131,7 @@ class AsyncSynchronizedCopy(_AsyncCopyLifecycle, Generic[_Value]):
                 quantities = sealer.quantities | draft._quantities()
                 changes = _QuantityChanges(before, after, quantities) if quantities else None
                 draft._outcome = self._record_draft(opened, after, changes)
-                # Released programs may reuse parts of the other kinds' drafts.
-                if self.type == "document":
-                    sealer.close_containers()
+                sealer.close_containers()
             finally:
                 draft._close(self._shown)
         finally:

@@ -140,4 +140,4 @@ class _AsyncCopyLifecycle(_AsyncViewLifecycle[_LiveCopy]):
 
     def _take_rejection(self) -> EditRejected | None:
         with self._lock:
-            return self._live.take_rejection()
+            return self._live.rejections.take_all()

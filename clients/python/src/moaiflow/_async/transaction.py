@@ -59,7 +59,7 @@ class AsyncTransaction:
     part that the function has not changed or edited.
     """
 
-    def __init__(self, swarm: AsyncSwarm, patience: float | None, *, completes_task: bool = False) -> None:
+    def __init__(self, swarm: AsyncSwarm, patience: float | None, *, completes_task: bool) -> None:
         self._swarm = swarm
         self._patience = patience
         self._calls = _AsyncCalls()

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from .._core.errors import EditRejected
 from .._core.frozen import _ABSENT, _freeze
 from .._core.models import JSON
-from .._diffs.patches import _patched, _released_patch
+from .._diffs.patches import _line_patch, _patched
 from ..types import CombinedChange
 
 _MAX_QUEUED_CHANGES = 1000
@@ -52,7 +52,7 @@ class _ChangeQueue:
         if not self._changes:
             return None
         change = self._changes.popleft()
-        patch = _released_patch(self._value, change.patch)
+        patch = _line_patch(self._value, change.patch)
         self._value = _patched(self._value, change.patch) if self._changes else _ABSENT
         return change if patch is change.patch else replace(change, patch=patch)
 

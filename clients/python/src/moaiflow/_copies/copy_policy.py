@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from .._core.models import JSON
 from .._diffs.patches import _path_segments, _Step
 
-# The limit of a swarm whose hub has not stated one.
-_DEFAULT_VALUE_BYTES = 512 << 10
+# The limit until the hub has stated that of the swarm.
+_DEFAULT_VALUE_BYTES = 8 << 20
 # The most paths that a copy remembers from the rules of its edits.
 _MAX_EDIT_TEXTS = 256
 
@@ -23,10 +23,8 @@ class _CopyPolicy:
         """Takes the `policy` of an update."""
         self.fields = fields
         self.value_bytes: int = fields["value_bytes"]
-        self.takes_edit_rules: bool = fields.get("edit_rules", False)
         self._texts = [(_path_segments(text["path"]), bool(text["typed"])) for text in fields["texts"]]
-        if self.takes_edit_rules:
-            self._texts += self._edit_texts.values()
+        self._texts += self._edit_texts.values()
         # A run asks about one path many times.
         self._last_answer: tuple[str | None, bool] = (None, False)
 

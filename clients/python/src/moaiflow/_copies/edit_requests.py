@@ -48,7 +48,7 @@ def _edits_of_one_form(log: _EditLog, now: float, has_base: bool) -> Iterator[di
     elif has_base and log.policy.is_typing(first.preview):
         for edit in itertools.takewhile(lambda edit: log.policy.is_typing(edit.preview), log.pending):
             fields: dict[str, JSON] = {"n": edit.number, "patch": edit.preview}
-            if edit.rules and log.policy.takes_edit_rules:
+            if edit.rules:
                 fields["rules"] = edit.rules
             yield fields
     else:
@@ -83,7 +83,7 @@ def _patch_fields(log: _EditLog, edit: _PendingEdit, lead: list[_Step]) -> dict[
         fields["follows_rejected"] = True
     if log.kind != "document":
         fields["overwrites"] = True
-    elif edit.rules and log.policy.takes_edit_rules:
+    elif edit.rules:
         fields["rules"] = edit.rules
     elif edit.has_numeric_strings:
         fields["same_change"] = "numeric_strings"

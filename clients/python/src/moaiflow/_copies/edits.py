@@ -6,11 +6,11 @@ import collections
 import contextlib
 import functools
 
-from .._core.errors import EditRejected, _EditTooLarge
+from .._core.errors import EditRejected
 from .._core.frozen import _ABSENT
 from .._core.models import JSON
 from .._diffs.moves import _moved_patch
-from .._diffs.patches import _diff, _is_same, _patched, _PatchMisfit, _ReleasedPatch, _Step
+from .._diffs.patches import _diff, _is_same, _LinePatch, _patched, _PatchMisfit, _Step
 from ..types import Operation
 from .appends import _AppendBurst, _AppendTarget
 from .copy_policy import _CopyPolicy
@@ -154,7 +154,7 @@ class _EditLog:
             # Content that is not valid Unicode must raise here, also if the copy will not show it.
             _growth(draft.before, after, edit.patch)
         shown, steps = self._shown_with(edit, draft.before, after)
-        self._check_size(edit, draft.before, shown, steps if self._shown is draft.before else None)
+        self._check_size(shown, steps if self._shown is draft.before else None)
         if edit.patch:
             self._chain(edit, draft.before, after)
         preview = steps if self.kind == "document" and not edit.follows_rejected else None
@@ -204,18 +204,15 @@ class _EditLog:
             return _patched(self._shown, steps), steps
         return _overlay(self._shown, after, edit.paths), None
 
-    def _check_size(self, edit: _PendingEdit, began: JSON, shown: JSON, steps: list[_Step] | None) -> None:
+    def _check_size(self, shown: JSON, steps: list[_Step] | None) -> None:
         if self.kind == "counter":
             return
         before = self._meter.size_of(self._shown)
         size = self._meter.size_of(shown) if steps is None else before + _growth(self._shown, shown, steps)
         if size > self.policy.value_bytes and size > before:
-            error = _EditTooLarge(
+            raise ValueError(
                 f"with this edit, {self._key} would have {size} bytes, but the limit is {self.policy.value_bytes}; "
                 "use several keys, or raise the swarm's limits.value_bytes")
-            error.operations = edit.operations
-            error._patch = _ReleasedPatch(began, [], 0, edit.patch)
-            raise error
         self._meter.note(shown, size)
 
     def _chain(self, edit: _PendingEdit, before: JSON, after: JSON) -> None:
@@ -304,8 +301,8 @@ class _EditLog:
             self._previews.release(edit)
             if rejection is not None and rejection["first"] <= edit.number <= rejection["n"]:
                 edit.rejection = _rejection_of(edit, rejection)
-                edit.released_patch = _ReleasedPatch(self._first_before, steps, len(steps), edit.patch)
-                edit.rejection._patch = edit.released_patch
+                edit.line_patch = _LinePatch(self._first_before, steps, len(steps), edit.patch)
+                edit.rejection._patch = edit.line_patch
             edit.is_decided = True
             if edit.patch and self.pending:
                 steps += edit.patch

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import collections
 
-from .._core.errors import EditRejected, HubError, Unreachable, _log
+from .._core.errors import HubError, Unreachable, _log
 from .._core.frozen import _ABSENT
 from .._core.models import JSON
 from .._diffs.patches import _is_same
@@ -93,10 +93,6 @@ class _LiveCopy(_LiveView[_ChangeQueue]):
         if effects is not None:
             self._report(effects, shown, self.state.edits.confirmed, self.agent)
         return effects is not None
-
-    def take_rejection(self) -> EditRejected | None:
-        """Returns the rejections that no caller has learned of, as one error."""
-        return self.rejections.take_all()
 
     def _save(self, effects: _Effects) -> None:
         if self.store is not None:

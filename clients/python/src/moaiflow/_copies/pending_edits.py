@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from .._core.errors import EditRejected
 from .._core.models import JSON
 from .._diffs.moves import _moved_patch
-from .._diffs.patches import _ReleasedPatch, _Step
+from .._diffs.patches import _LinePatch, _Step
 from .._diffs.text_steps import _utf8_length
 from ..types import Operation
 from .held_paths import _HeldPath
@@ -80,7 +80,7 @@ class _PendingEdit:
     is_decided: bool = False
     rejection: EditRejected | None = None
     # Set with the rejection.
-    released_patch: _ReleasedPatch | None = None
+    line_patch: _LinePatch | None = None
 
     @property
     def preview(self) -> list[_Step] | None:

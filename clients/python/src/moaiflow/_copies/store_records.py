@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from .._core.frozen import _ABSENT, _freeze
 from .._core.models import JSON
 from .._diffs.patches import _diff, _patched, _Step
+from .copy_policy import _CopyPolicy
 from .copy_state import _CopyState, _Effects
 from .copy_status import RefusedEdit
 from .earlier_ids import _EarlierID
@@ -156,7 +157,7 @@ class _StoreReplay:
     def __init__(self) -> None:
         self.last: dict[str, JSON] = {"cursor": None, "decided": 0, "sent": 0}
         # A copy that has never connected assumes the settings of a new swarm.
-        self.policy: dict[str, JSON] = {"value_bytes": 8 << 20, "texts": [], "edit_rules": True}
+        self.policy: dict[str, JSON] = _CopyPolicy().fields
         self.edits: collections.OrderedDict[int, dict[str, JSON]] = collections.OrderedDict()
         self.refused: dict[int, RefusedEdit] = {}
         self._steps: list[_Step] = []
@@ -207,6 +208,6 @@ def _refused_patch(edits: list[_PendingEdit]) -> list[_Step]:
     patch = []
     for group in _chained_groups(edits):
         steps = [step for edit in group for step in edit.patch]
-        if (first := group[0].released_patch) is not None:
+        if (first := group[0].line_patch) is not None:
             patch += replace(first, patch=steps)()
     return patch

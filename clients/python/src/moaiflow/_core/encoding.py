@@ -112,8 +112,7 @@ def _timestamp(moment: str | datetime.datetime | None) -> str | None:
             return moment if parsed.tzinfo is None else parsed.isoformat(timespec="milliseconds")
         return moment
     if moment is not None and getattr(moment, "tzinfo", None) is None:
-        # The tests of earlier releases match this wording.
-        raise ValueError(f"{moment} must say its time zone, as datetime.now(timezone.utc) does")
+        raise ValueError(f"{moment} has no time zone; pass a time such as datetime.now(timezone.utc)")
     return None if moment is None else moment.isoformat(timespec="milliseconds")
 
 

@@ -158,23 +158,8 @@ class EditRejected(_PrintableError):
             self._patch = patch = patch()
         return patch
 
-    @patch.setter
-    def patch(self, patch: list[dict[str, JSON]]) -> None:
-        self._patch = patch
-
     def _message(self) -> str:
         return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")
-
-
-class _EditTooLarge(EditRejected, ValueError):
-    """The copy has refused an edit that the hub would reject for its size. Programs catch either base class."""
-
-    def __init__(self, detail: str) -> None:
-        super().__init__("value_too_large", detail, [])
-        self.args = (detail,)
-
-    def _message(self) -> str:
-        return self.detail
 
 
 class StoreError(_PrintableError):

@@ -146,7 +146,7 @@ class Lease(Generic[_Payload_co]):
     last_failure: Failure | None = field(default=None, hash=False)
     # The local clocks when the claim was sent. The lease lasts at least `lease_ms` from then.
     _requested_at: tuple[float, float] = field(default=(-math.inf, -math.inf), repr=False, compare=False)
-    # The short id that people see. None for a task of an earlier release, until the next task is added.
+    # The short id that people see. None for a task that was stored without one, until the next task is added.
     number: int | None = None
     # Notes from earlier holders and from people, oldest first: `agent_id`, `text` and `time`.
     notes: tuple[Note, ...] = field(default=(), hash=False)

@@ -146,16 +146,16 @@ def _patched(value: JSON, patch: Sequence[_Step]) -> JSON:
     return patcher.finish()
 
 
-def _released_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
+def _line_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
     """Returns a patch that fits `value` in the form that programs see, which has no text steps."""
     if not any("at" in step for step in patch):
         return patch
     patcher = _Patcher(value)
-    released = []
+    steps = []
     for step in patch:
-        released.append(_line_step(patcher.text_at(step["path"]), step) if "at" in step else step)
+        steps.append(_line_step(patcher.text_at(step["path"]), step) if "at" in step else step)
         patcher.apply(step)
-    frozen: list[_Step] = _freeze(released)
+    frozen: list[_Step] = _freeze(steps)
     return frozen
 
 
@@ -175,7 +175,7 @@ def _joined_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
 
 
 @dataclass(eq=False)
-class _ReleasedPatch:
+class _LinePatch:
     """Converts a patch on demand, because each key of a rejected run would otherwise hold its line twice."""
 
     value: JSON
@@ -186,7 +186,7 @@ class _ReleasedPatch:
 
     def __call__(self) -> list[_Step]:
         value = _patched(self.value, self.steps[:self.count])
-        return _released_patch(value, _joined_patch(value, self.patch))
+        return _line_patch(value, _joined_patch(value, self.patch))
 
     def __reduce__(self) -> tuple[Any, ...]:
         return list, (self(),)

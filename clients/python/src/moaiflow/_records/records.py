@@ -12,7 +12,7 @@ and changes the head only if it removes data. Writers that add unrelated records
 unchanged head proves that nothing was removed during a read.
 
 Format 2 adds deltas and the commit counter, which shows in one request whether cached records are current. The first
-commit in format 2 upgrades a scope's head, so that clients that know only format 1 leave the scope alone.
+commit in format 2 upgrades a scope's head. Its records of format 1 stay readable.
 
 Records hold JSON as text, because the hub rejects some values that Python accepts, such as very large integers.
 Format 2 stores the compressed text as a string, instead of {"json": TEXT}.

@@ -60,7 +60,7 @@ class Transaction:
     part that the function has not changed or edited.
     """
 
-    def __init__(self, swarm: Swarm, patience: float | None, *, completes_task: bool = False) -> None:
+    def __init__(self, swarm: Swarm, patience: float | None, *, completes_task: bool) -> None:
         self._swarm = swarm
         self._patience = patience
         self._calls = _Calls()

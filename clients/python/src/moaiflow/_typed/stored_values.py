@@ -74,7 +74,7 @@ class _StateEncoder:
         if not dataclasses.is_dataclass(type(instance)):
             return _to_json(instance)
         try:
-            # Released programs expect the JSON of a plain dataclass, without pydantic's aliases and serializers.
+            # A dataclass is sent as an object with its fields, without pydantic's aliases and serializers.
             return json.loads(_encode_json(self._encode_dataclass(instance)))
         except TypeError:
             return _adapter_for(model).dump_python(instance, mode="json", by_alias=True, round_trip=True)
