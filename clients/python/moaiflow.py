@@ -1069,24 +1069,6 @@ class LogEntry(_LogEntryBase, total=False):
     writes: list[dict[str, Any]]
 
 
-class _ReplicaStatusBase(TypedDict):
-    accepted_to: int
-    agent_id: str
-    announced_to: int
-    closed: bool
-    hash: str
-    last_seen: str
-    more_refused: int
-    recent: list[dict[str, Any]]
-    refused: list[dict[str, Any]]
-    replica: str
-    rights: dict[str, Any]
-
-
-class ReplicaStatus(_ReplicaStatusBase, total=False):
-    only_announced: bool
-
-
 class _TopologyBase(TypedDict):
     agents: list[dict[str, Any]]
     link_count: int
@@ -1328,7 +1310,7 @@ class Lease(Generic[_Payload_co]):
     last_failure: Failure | None = field(default=None, hash=False)
     # The local clocks when the claim was sent. The lease lasts at least `lease_ms` from then.
     _requested_at: tuple[float, float] = field(default=(-math.inf, -math.inf), repr=False, compare=False)
-    # The short id that people see. None for a task of an earlier release, until the next task is added.
+    # The short id that people see. None for a task that was stored without one, until the next task is added.
     number: int | None = None
     # Notes from earlier holders and from people, oldest first: `agent_id`, `text` and `time`.
     notes: tuple[Note, ...] = field(default=(), hash=False)
@@ -1382,7 +1364,7 @@ _DAYS_PER_YEAR = 365
 
 
 class _AutomaticOption(str):
-    """The value of an option that the client has chosen by itself, and can leave out for an older hub."""
+    """The value of an option that the client has chosen by itself, because the write has such strings."""
 
     __slots__ = ()
 
@@ -1574,8 +1556,7 @@ def _timestamp(moment: str | datetime.datetime | None) -> str | None:
             return moment if parsed.tzinfo is None else parsed.isoformat(timespec="milliseconds")
         return moment
     if moment is not None and getattr(moment, "tzinfo", None) is None:
-        # The tests of earlier releases match this wording.
-        raise ValueError(f"{moment} must say its time zone, as datetime.now(timezone.utc) does")
+        raise ValueError(f"{moment} has no time zone; pass a time such as datetime.now(timezone.utc)")
     return None if moment is None else moment.isoformat(timespec="milliseconds")
 
 
@@ -1672,7 +1653,7 @@ class HubError(_PrintableError):
         # Whether an earlier attempt of this request may have been applied.
         self._was_retried = False
         # Whether the write may have been applied despite this error. It must then not be repeated under a new id.
-        self._may_have_applied = _reports_applied_write(problem)
+        self._may_have_applied = self.code == "already_applied"
         # Whether the hub refused a token from a function, which may later return a valid one.
         self._awaits_token = False
         location = f"{self.field}: " if self.field and self.field not in self.detail else ""
@@ -1788,23 +1769,8 @@ class EditRejected(_PrintableError):
             self._patch = patch = patch()
         return patch
 
-    @patch.setter
-    def patch(self, patch: list[dict[str, JSON]]) -> None:
-        self._patch = patch
-
     def _message(self) -> str:
         return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")
-
-
-class _EditTooLarge(EditRejected, ValueError):
-    """The copy has refused an edit that the hub would reject for its size. Programs catch either base class."""
-
-    def __init__(self, detail: str) -> None:
-        super().__init__("value_too_large", detail, [])
-        self.args = (detail,)
-
-    def _message(self) -> str:
-        return self.detail
 
 
 class StoreError(_PrintableError):
@@ -1851,14 +1817,6 @@ class WaitEnded(BaseException):
 
     # Whether an attempt of the interrupted request may have been applied.
     _may_be_applied = True
-
-
-def _reports_applied_write(problem: dict[str, JSON]) -> bool:
-    """Whether the hub has handled the request before, and no longer has its response."""
-    if problem.get("code") == "trimmed":
-        # Hubs up to 0.5.0 have one code for this and for a stale base.
-        return "horizon" in problem and "state_key" not in problem
-    return problem.get("code") == "already_applied"
 
 
 def _is_transient(error: HubError | Unreachable) -> bool:
@@ -2791,16 +2749,16 @@ def _patched(value: JSON, patch: Sequence[_Step]) -> JSON:
     return patcher.finish()
 
 
-def _released_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
+def _line_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
     """Returns a patch that fits `value` in the form that programs see, which has no text steps."""
     if not any("at" in step for step in patch):
         return patch
     patcher = _Patcher(value)
-    released = []
+    steps = []
     for step in patch:
-        released.append(_line_step(patcher.text_at(step["path"]), step) if "at" in step else step)
+        steps.append(_line_step(patcher.text_at(step["path"]), step) if "at" in step else step)
         patcher.apply(step)
-    frozen: list[_Step] = _freeze(released)
+    frozen: list[_Step] = _freeze(steps)
     return frozen
 
 
@@ -2820,7 +2778,7 @@ def _joined_patch(value: JSON, patch: list[_Step]) -> list[_Step]:
 
 
 @dataclass(eq=False)
-class _ReleasedPatch:
+class _LinePatch:
     """Converts a patch on demand, because each key of a rejected run would otherwise hold its line twice."""
 
     value: JSON
@@ -2831,7 +2789,7 @@ class _ReleasedPatch:
 
     def __call__(self) -> list[_Step]:
         value = _patched(self.value, self.steps[:self.count])
-        return _released_patch(value, _joined_patch(value, self.patch))
+        return _line_patch(value, _joined_patch(value, self.patch))
 
     def __reduce__(self) -> tuple[Any, ...]:
         return list, (self(),)
@@ -4613,7 +4571,7 @@ class _StateEncoder:
         if not dataclasses.is_dataclass(type(instance)):
             return _to_json(instance)
         try:
-            # Released programs expect the JSON of a plain dataclass, without pydantic's aliases and serializers.
+            # A dataclass is sent as an object with its fields, without pydantic's aliases and serializers.
             return json.loads(_encode_json(self._encode_dataclass(instance)))
         except TypeError:
             return _adapter_for(model).dump_python(instance, mode="json", by_alias=True, round_trip=True)
@@ -5064,6 +5022,8 @@ class _Endpoint:
         self.host = parts.hostname
         self.port = port or (443 if parts.scheme == "https" else 80)
         self.prefix = urllib.parse.quote(parts.path.rstrip("/"), safe="/%:@!$&'()*+,;=~")
+        # Whether the hub has reported a version that is at least the client's.
+        self.is_current = False
         self._ready_at = -math.inf
 
     @functools.cached_property
@@ -5184,151 +5144,6 @@ class _FolderHub:
             raise Unreachable(f"cannot open the hub of {self._path}: {cause}") from None
         except (OSError, ValueError, KeyError, subprocess.TimeoutExpired) as error:
             raise Unreachable(f"cannot open the hub of {self._path}: {error}") from error
-
-
-# _http/older_hubs.py: Handles older hubs: omits the fields that the client adds by itself, and says when a call needs
-# an upgrade.
-
-# The consequence of omitting each field.
-_AUTOMATIC_FIELDS = {
-    "same_change": "two equal additions to a Decimal or a timedelta can count once",
-    "scope": "locks do not exclude the same agent's other handlers",
-    "separate_files": "one worker can run tasks with the same files at once",
-    "task": "questions and proposals do not record their handler's task",
-    "trace_context": "traces do not reach the handlers",
-}
-# The query parameters and the fields of a write that came with documents.
-_DOCUMENT_FIELD = re.compile(r"/(as|path)|.*/writes/\d+/(base_value|edits|keep|merge|prefer|same_change)")
-
-# The fields that came with transactions.
-_CHECK_FIELD = re.compile(r".*/(checks?|change_hash)")
-
-
-def _for_older_hub(body: dict[str, JSON], error: HubError) -> dict[str, JSON] | None:
-    """Returns the body without the field that the hub does not know, or None if the error has another cause."""
-    name = (error.field or "").rpartition("/")[2]
-    if name == "same_change":
-        reduced: dict[str, JSON] = _without_automatic_options(body)
-        if reduced == body or "no such field" in error.detail:
-            return None
-        _warn_of_older_hub(name)
-        return reduced
-    if name not in _AUTOMATIC_FIELDS or "no such field" not in error.detail:
-        return None
-    if name == "task" and not isinstance(body.get(name), _AutomaticOption):
-        return None
-    _warn_of_older_hub(name)
-
-    def without_field(fields: dict[str, JSON]) -> dict[str, JSON]:
-        return {key: value for key, value in fields.items() if key != name}
-
-    return body | {"tasks": list(map(without_field, body["tasks"]))} if "tasks" in body else without_field(body)
-
-
-def _without_automatic_options(fields: JSON) -> JSON:
-    """Also looks into the writes of a batch or a completion."""
-    if not isinstance(fields, dict):
-        return fields
-    return {
-        name: list(map(_without_automatic_options, value)) if name in ("completions", "writes") else value
-        for name, value in fields.items() if not isinstance(value, _AutomaticOption)}
-
-
-@functools.cache
-def _warn_of_older_hub(name: str) -> None:
-    unknown = "numeric_strings in the field same_change" if name == "same_change" else f"the field {name}"
-    _log.warning("the hub does not know %s, so %s; upgrade the hub", unknown, _AUTOMATIC_FIELDS[name])
-
-
-@contextlib.contextmanager
-def _needing_documents(writes: Iterable[JSON] | None = None) -> Iterator[None]:
-    """Says what to do if the hub does not know a route or field of documents.
-
-    If the request carries `writes`, it needs documents only if one of them is a document write.
-    """
-    try:
-        yield
-    except HubError as error:
-        is_new_field = _DOCUMENT_FIELD.fullmatch(error.field or "") and "no such " in error.detail
-        is_new = is_new_field or _is_unknown_route(error)
-        if not is_new or not (writes is None or any(map(_is_document_write, writes))):
-            raise
-        problem = error.problem | {"detail": "the hub does not support documents; upgrade the hub"}
-        raise HubError(error.status, problem, error.request) from error
-
-
-@contextlib.contextmanager
-def _needing_copies() -> Iterator[None]:
-    """Says what to do if the hub does not know the routes of synchronized copies, or one of their newer fields."""
-    try:
-        yield
-    except HubError as error:
-        if not (_is_unknown_route(error) or (error.field in ("/all", "/version") and "no such " in error.detail)):
-            raise
-        detail = "the hub is too old for this client's synchronized copies; upgrade the hub"
-        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
-
-
-@contextlib.contextmanager
-def _needing_transactions(*, is_new_route: bool = False) -> Iterator[None]:
-    """Says what to do if the hub does not know checks, or the request's route."""
-    try:
-        yield
-    except HubError as error:
-        is_new_field = _CHECK_FIELD.fullmatch(error.field or "") and "no such " in error.detail
-        lacks_route = _is_unknown_route(error) or (error.status == 405 and not isinstance(error, NotTheHub))
-        if not (is_new_field or (is_new_route and lacks_route)):
-            raise
-        detail = "the hub is too old for transactions and checks; upgrade the hub"
-        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
-
-
-@contextlib.contextmanager
-def _needing_collections() -> Iterator[None]:
-    try:
-        yield
-    except HubError as error:
-        if not _is_unknown_route(error):
-            raise
-        detail = "the hub is too old for collections; upgrade the hub"
-        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
-
-
-@contextlib.contextmanager
-def _needing_undo() -> Iterator[None]:
-    try:
-        yield
-    except HubError as error:
-        if error.field not in ("/last", "/state_key") or "no such field" not in error.detail:
-            raise
-        detail = "the hub is too old for undo and redo; upgrade the hub"
-        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
-
-
-@contextlib.contextmanager
-def _needing_followers() -> Iterator[None]:
-    try:
-        yield
-    except HubError as error:
-        if error.field != "/with_followers" or "no such field" not in error.detail:
-            raise
-        detail = "the hub is too old for with_followers; upgrade the hub, or settle each edit by itself"
-        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
-
-
-@contextlib.contextmanager
-def _needing_policy_route() -> Iterator[None]:
-    try:
-        yield
-    except HubError as error:
-        if not _is_unknown_route(error):
-            raise
-        detail = "the hub is too old to change one policy; upgrade the hub, or pass all policies to create_swarm"
-        raise HubError(error.status, error.problem | {"detail": detail}, error.request) from error
-
-
-def _is_unknown_route(error: HubError) -> bool:
-    return error.code == "not_found" and error.detail.startswith("there is no /v1/")
 
 
 # _core/signals.py: Cooperates with the program's signal handlers.
@@ -5588,8 +5403,8 @@ _PERMANENT_TLS_ERRORS = {
     "CERTIFICATE_VERIFY_FAILED", "HTTP_REQUEST", "PACKET_LENGTH_TOO_LONG", "RECORD_LAYER_FAILURE",
     "WRONG_VERSION_NUMBER",
 }
-# The longest pause of `update` and `transact`, in seconds, after their first attempt and after any attempt. Longer
-# pauses waste fewer attempts on a contended part, but leave the key idle.
+# The longest pause of `transact`, in seconds, after its first attempt and after any attempt. Longer pauses waste fewer
+# attempts on a contended part, but leave the key idle.
 _FIRST_CONFLICT_PAUSE = 0.01
 _MAX_CONFLICT_PAUSE = 0.5
 
@@ -7188,7 +7003,7 @@ class _ChangeQueue:
         if not self._changes:
             return None
         change = self._changes.popleft()
-        patch = _released_patch(self._value, change.patch)
+        patch = _line_patch(self._value, change.patch)
         self._value = _patched(self._value, change.patch) if self._changes else _ABSENT
         return change if patch is change.patch else replace(change, patch=patch)
 
@@ -7366,6 +7181,55 @@ class _StatusQueue:
             return None
         self._seen = self._current()
         return self._seen
+
+
+# _copies/copy_policy.py: The settings of a swarm that a copy must know: the size limit, and which strings are typed
+# texts.
+
+# The limit until the hub has stated that of the swarm.
+_DEFAULT_VALUE_BYTES = 8 << 20
+# The most paths that a copy remembers from the rules of its edits.
+_MAX_EDIT_TEXTS = 256
+
+
+class _CopyPolicy:
+    def __init__(self) -> None:
+        # The patterns to which the copy's edits have given the rule `text`, oldest first.
+        self._edit_texts: dict[str, tuple[list[str], bool]] = {}
+        self.update({"value_bytes": _DEFAULT_VALUE_BYTES, "texts": []})
+
+    def update(self, fields: dict[str, JSON]) -> None:
+        """Takes the `policy` of an update."""
+        self.fields = fields
+        self.value_bytes: int = fields["value_bytes"]
+        self._texts = [(_path_segments(text["path"]), bool(text["typed"])) for text in fields["texts"]]
+        self._texts += self._edit_texts.values()
+        # A run asks about one path many times.
+        self._last_answer: tuple[str | None, bool] = (None, False)
+
+    def add_texts(self, rules: dict[str, str]) -> None:
+        for path, rule in rules.items():
+            if rule == "text" and path not in self._edit_texts:
+                self._edit_texts[path] = (_path_segments(path), True)
+                if len(self._edit_texts) > _MAX_EDIT_TEXTS:
+                    del self._edit_texts[next(iter(self._edit_texts))]
+                self.update(self.fields)
+
+    def is_typed(self, path: str) -> bool:
+        if path != self._last_answer[0]:
+            segments = _path_segments(path)
+            answers = (is_typed for pattern, is_typed in self._texts if _matches_pattern(segments, pattern))
+            self._last_answer = (path, next(answers, False))
+        return self._last_answer[1]
+
+    def is_typing(self, patch: Sequence[_Step] | None) -> bool:
+        """Returns whether the patch has only text steps in typed texts."""
+        return patch is not None and all("at" in step and self.is_typed(step["path"]) for step in patch)
+
+
+def _matches_pattern(segments: list[str], pattern: list[str]) -> bool:
+    return len(segments) == len(pattern) and all(
+        wanted in ("*", segment) for segment, wanted in zip(segments, pattern, strict=True))
 
 
 # _diffs/moves.py: Moves a copy's steps and foreign steps past each other (docs/internals/CopyProtocol.md, "Moving a
@@ -7602,7 +7466,7 @@ class _PendingEdit:
     is_decided: bool = False
     rejection: EditRejected | None = None
     # Set with the rejection.
-    released_patch: _ReleasedPatch | None = None
+    line_patch: _LinePatch | None = None
 
     @property
     def preview(self) -> list[_Step] | None:
@@ -7749,57 +7613,6 @@ class _AppendBurst:
         self.size = size
         self.appended_at = now
         return _PendingEdit(number, None, now, [], patch, [], self.held, rules=self.target.rules, continues_run=True)
-
-
-# _copies/copy_policy.py: The settings of a swarm that a copy must know: the size limit, and which strings are typed
-# texts.
-
-# The limit of a swarm whose hub has not stated one.
-_DEFAULT_VALUE_BYTES = 512 << 10
-# The most paths that a copy remembers from the rules of its edits.
-_MAX_EDIT_TEXTS = 256
-
-
-class _CopyPolicy:
-    def __init__(self) -> None:
-        # The patterns to which the copy's edits have given the rule `text`, oldest first.
-        self._edit_texts: dict[str, tuple[list[str], bool]] = {}
-        self.update({"value_bytes": _DEFAULT_VALUE_BYTES, "texts": []})
-
-    def update(self, fields: dict[str, JSON]) -> None:
-        """Takes the `policy` of an update."""
-        self.fields = fields
-        self.value_bytes: int = fields["value_bytes"]
-        self.takes_edit_rules: bool = fields.get("edit_rules", False)
-        self._texts = [(_path_segments(text["path"]), bool(text["typed"])) for text in fields["texts"]]
-        if self.takes_edit_rules:
-            self._texts += self._edit_texts.values()
-        # A run asks about one path many times.
-        self._last_answer: tuple[str | None, bool] = (None, False)
-
-    def add_texts(self, rules: dict[str, str]) -> None:
-        for path, rule in rules.items():
-            if rule == "text" and path not in self._edit_texts:
-                self._edit_texts[path] = (_path_segments(path), True)
-                if len(self._edit_texts) > _MAX_EDIT_TEXTS:
-                    del self._edit_texts[next(iter(self._edit_texts))]
-                self.update(self.fields)
-
-    def is_typed(self, path: str) -> bool:
-        if path != self._last_answer[0]:
-            segments = _path_segments(path)
-            answers = (is_typed for pattern, is_typed in self._texts if _matches_pattern(segments, pattern))
-            self._last_answer = (path, next(answers, False))
-        return self._last_answer[1]
-
-    def is_typing(self, patch: Sequence[_Step] | None) -> bool:
-        """Returns whether the patch has only text steps in typed texts."""
-        return patch is not None and all("at" in step and self.is_typed(step["path"]) for step in patch)
-
-
-def _matches_pattern(segments: list[str], pattern: list[str]) -> bool:
-    return len(segments) == len(pattern) and all(
-        wanted in ("*", segment) for segment, wanted in zip(segments, pattern, strict=True))
 
 
 # _copies/previews.py: The value that a map, register or document shows (docs/internals/CopyProtocol.md, "The value that
@@ -8347,7 +8160,7 @@ class _EditLog:
             # Content that is not valid Unicode must raise here, also if the copy will not show it.
             _growth(draft.before, after, edit.patch)
         shown, steps = self._shown_with(edit, draft.before, after)
-        self._check_size(edit, draft.before, shown, steps if self._shown is draft.before else None)
+        self._check_size(shown, steps if self._shown is draft.before else None)
         if edit.patch:
             self._chain(edit, draft.before, after)
         preview = steps if self.kind == "document" and not edit.follows_rejected else None
@@ -8397,18 +8210,15 @@ class _EditLog:
             return _patched(self._shown, steps), steps
         return _overlay(self._shown, after, edit.paths), None
 
-    def _check_size(self, edit: _PendingEdit, began: JSON, shown: JSON, steps: list[_Step] | None) -> None:
+    def _check_size(self, shown: JSON, steps: list[_Step] | None) -> None:
         if self.kind == "counter":
             return
         before = self._meter.size_of(self._shown)
         size = self._meter.size_of(shown) if steps is None else before + _growth(self._shown, shown, steps)
         if size > self.policy.value_bytes and size > before:
-            error = _EditTooLarge(
+            raise ValueError(
                 f"with this edit, {self._key} would have {size} bytes, but the limit is {self.policy.value_bytes}; "
                 "use several keys, or raise the swarm's limits.value_bytes")
-            error.operations = edit.operations
-            error._patch = _ReleasedPatch(began, [], 0, edit.patch)
-            raise error
         self._meter.note(shown, size)
 
     def _chain(self, edit: _PendingEdit, before: JSON, after: JSON) -> None:
@@ -8497,8 +8307,8 @@ class _EditLog:
             self._previews.release(edit)
             if rejection is not None and rejection["first"] <= edit.number <= rejection["n"]:
                 edit.rejection = _rejection_of(edit, rejection)
-                edit.released_patch = _ReleasedPatch(self._first_before, steps, len(steps), edit.patch)
-                edit.rejection._patch = edit.released_patch
+                edit.line_patch = _LinePatch(self._first_before, steps, len(steps), edit.patch)
+                edit.rejection._patch = edit.line_patch
             edit.is_decided = True
             if edit.patch and self.pending:
                 steps += edit.patch
@@ -8602,7 +8412,7 @@ def _edits_of_one_form(log: _EditLog, now: float, has_base: bool) -> Iterator[di
     elif has_base and log.policy.is_typing(first.preview):
         for edit in itertools.takewhile(lambda edit: log.policy.is_typing(edit.preview), log.pending):
             fields: dict[str, JSON] = {"n": edit.number, "patch": edit.preview}
-            if edit.rules and log.policy.takes_edit_rules:
+            if edit.rules:
                 fields["rules"] = edit.rules
             yield fields
     else:
@@ -8637,7 +8447,7 @@ def _patch_fields(log: _EditLog, edit: _PendingEdit, lead: list[_Step]) -> dict[
         fields["follows_rejected"] = True
     if log.kind != "document":
         fields["overwrites"] = True
-    elif edit.rules and log.policy.takes_edit_rules:
+    elif edit.rules:
         fields["rules"] = edit.rules
     elif edit.has_numeric_strings:
         fields["same_change"] = "numeric_strings"
@@ -9168,7 +8978,7 @@ class _StoreReplay:
     def __init__(self) -> None:
         self.last: dict[str, JSON] = {"cursor": None, "decided": 0, "sent": 0}
         # A copy that has never connected assumes the settings of a new swarm.
-        self.policy: dict[str, JSON] = {"value_bytes": 8 << 20, "texts": [], "edit_rules": True}
+        self.policy: dict[str, JSON] = _CopyPolicy().fields
         self.edits: collections.OrderedDict[int, dict[str, JSON]] = collections.OrderedDict()
         self.refused: dict[int, RefusedEdit] = {}
         self._steps: list[_Step] = []
@@ -9219,7 +9029,7 @@ def _refused_patch(edits: list[_PendingEdit]) -> list[_Step]:
     patch = []
     for group in _chained_groups(edits):
         steps = [step for edit in group for step in edit.patch]
-        if (first := group[0].released_patch) is not None:
+        if (first := group[0].line_patch) is not None:
             patch += replace(first, patch=steps)()
     return patch
 
@@ -10012,10 +9822,6 @@ class _LiveCopy(_LiveView[_ChangeQueue]):
             self._report(effects, shown, self.state.edits.confirmed, self.agent)
         return effects is not None
 
-    def take_rejection(self) -> EditRejected | None:
-        """Returns the rejections that no caller has learned of, as one error."""
-        return self.rejections.take_all()
-
     def _save(self, effects: _Effects) -> None:
         if self.store is not None:
             self.store.recorder.note(effects)
@@ -10132,7 +9938,7 @@ class _CopyRoster:
         self._turns: dict[_LiveCopy, None] = {}
         # The IDs that stored copies have left on this stream. Closing one would refuse the edits of a backup.
         self._to_suspend: dict[str, _AnyView] = {}
-        # The IDs that the hub has not suspended. With hubs up to 0.6.0, only a new stream gets rid of them.
+        # The IDs whose suspension has failed. Only a new stream gets rid of them.
         self._stray_ids: set[str] = set()
         # The IDs that stored copies have left on this stream with pending edits, and so come back with their stores.
         self._unfinished_ids: set[str] = set()
@@ -10498,6 +10304,33 @@ class _Consistency:
                 self.positions[swarm[1]] = (epoch, revision)
 
 
+# _http/hub_version.py: Recognizes a request that was refused because the hub is older than the client.
+
+# The most seconds that a refused call waits for the hub's version. After that, it raises the hub's own error.
+_VERSION_TIMEOUT = 5.0
+_MINOR_VERSION = re.compile(r"([0-9]{1,9})\.([0-9]{1,9})\b")
+
+
+def _is_not_understood(error: HubError) -> bool:
+    """Whether the hub has refused a route, a method, a field or a parameter."""
+    return error.code in ("not_found", "invalid") or error.status == 405
+
+
+def _minor_version(version: JSON) -> tuple[int, ...]:
+    """The major and minor number of a version such as "1.2.3". Empty for anything that is not a version."""
+    match = _MINOR_VERSION.match(version) if isinstance(version, str) else None
+    return tuple(map(int, match.groups())) if match else ()
+
+
+def _is_older_than_client(version: str) -> bool:
+    return _minor_version(version) < _minor_version(__version__)
+
+
+def _upgrade_error(error: HubError, version: str) -> HubError:
+    detail = f"the hub runs MoaiFlow {version}, but this client is {__version__}; upgrade the hub"
+    return HubError(error.status, error.problem | {"detail": detail}, error.request)
+
+
 # _sync/credentials.py: Waits for the token of a request.
 
 def _credential_from(source: _TokenSource, timeout: float, waits: _Waits | None = None) -> _Credential:
@@ -10534,9 +10367,6 @@ _MAX_ERROR_BYTES = 1 << 20
 
 class _Client:
     """The configuration of a client, and the request methods on which its API is built."""
-
-    # False once a hub has shown that it lacks the route that reads several keys.
-    _can_read_many = True
 
     def __init__(
         self, url: str | None = None, *, token: str | _TokenFunction | None = None, timeout: float = 30.0,
@@ -10713,6 +10543,7 @@ class _Client:
             return response.result(method, endpoint.url, path, has)
         except HubError as error:
             self._tokens.note_rejection(error)
+            self._check_version(endpoint, error, credential.headers)
             raise
 
     def _exchange(
@@ -10756,7 +10587,35 @@ class _Client:
             raise _AttemptFailed(error) from error
         failure = response.error(method, endpoint.url, path)
         self._tokens.note_rejection(failure)
+        if isinstance(failure, HubError):
+            self._check_version(endpoint, failure, credential.headers)
         raise failure
+
+    def _check_version(self, endpoint: _Endpoint, error: HubError, headers: dict[str, str]) -> None:
+        """Raises an error that names both versions, if the hub did not understand a request and is older."""
+        if endpoint.is_current or not _is_not_understood(error):
+            return
+        try:
+            version = self._hub_version(endpoint, headers)
+        except _AttemptFailed:
+            return
+        if version is not None:
+            if _is_older_than_client(version):
+                raise _upgrade_error(error, version) from error
+            endpoint.is_current = True
+
+    def _hub_version(self, endpoint: _Endpoint, headers: dict[str, str]) -> str | None:
+        """Returns None if the response has no version. `headers` has the token, which a proxy may require."""
+        timeout = min(self.timeout, _VERSION_TIMEOUT)
+        try:
+            head, body = self._runtime.transport.request(
+                endpoint, "GET", "/healthz", None, headers | self._common_headers(endpoint, "GET", "/healthz"),
+                timeout=timeout, connect_timeout=self._connect_timeout(timeout), waits=None, reuse=True)
+            content = _Response.decode(head, body).content
+        except _TRANSPORT_ERRORS as error:
+            raise _AttemptFailed(error) from error
+        version = content.get("version") if head.status == 200 and isinstance(content, dict) else None
+        return version if _minor_version(version) else None
 
     def _connect_timeout(self, timeout: float) -> float:
         return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)
@@ -11083,10 +10942,9 @@ class _CopyLink:
         heartbeat_ms = int(max(_MIN_HEARTBEAT_MS, min(timeout * 1000 / 3, _MAX_HEARTBEAT_MS)))
         path = f"{self._path}/events" + _query_string({"version": 2, "stream": stream, "heartbeat_ms": heartbeat_ms})
         self._stream_waits = _Waits(self._waits)
-        with _needing_copies():
-            download = self._client._download(
-                endpoint, "GET", path, "text/event-stream", {"Accept": "text/event-stream"}, timeout,
-                self._stream_waits)
+        download = self._client._download(
+            endpoint, "GET", path, "text/event-stream", {"Accept": "text/event-stream"}, timeout,
+            self._stream_waits)
         parser = _EventParser()
         is_cancelled = False
         try:
@@ -11196,10 +11054,9 @@ class _CopyLink:
             self._has_suspect_connections = False
             self._client._runtime.transport.discard_idle()
         try:
-            with _needing_collections() if request.collects else contextlib.nullcontext():
-                response = self._client._call(
-                    "POST", self._swarm_path + request.path, request.body, key=request.idempotency_key,
-                    has=request.has, patience=0, is_idempotent=True, waits=waits, is_interruptible=True)
+            response = self._client._call(
+                "POST", self._swarm_path + request.path, request.body, key=request.idempotency_key,
+                has=request.has, patience=0, is_idempotent=True, waits=waits, is_interruptible=True)
         except (HubError, Unreachable) as error:
             if _is_transient(error) and not (self._request_backoff.has_started or self._failures or self.has_stopped):
                 _log.warning("the copies of the swarm %s cannot synchronize (%s); retrying", self._swarm, error)
@@ -12416,10 +12273,10 @@ class _Agent:
         return f"/agents/{_quote(self.agent)}"
 
     @staticmethod
-    def _task_field(task: _TaskRef | None, *, is_required: bool = False) -> dict[str, JSON]:
-        """Names `task`, or else the running handler's task. An older hub gets the latter only if it `is_required`."""
+    def _task_field(task: _TaskRef | None) -> dict[str, JSON]:
+        """Names `task`, or else the running handler's task."""
         if task is None and (handled := _Scope.current().task):
-            return {"task": handled if is_required else _AutomaticOption(handled)}
+            return {"task": handled}
         return {} if task is None else {"task": str(task)}
 
     def _post(
@@ -12427,13 +12284,7 @@ class _Agent:
     ) -> JSON:
         """Sends a command with this agent's name and an idempotency key."""
         body = {"agent_id": self.agent} | fields
-        key = _idempotency_key(id)
-        try:
-            return self.swarm._call("POST", path, body, key=key, has=has, **options)
-        except HubError as error:
-            if (reduced := _for_older_hub(body, error)) is None:
-                raise
-        return self.swarm._call("POST", path, reduced, key=key, has=has, **options)
+        return self.swarm._call("POST", path, body, key=_idempotency_key(id), has=has, **options)
 
     def _post_and_wait(
         self, path: str, fields: dict[str, JSON], id: str | None, *, wait_ms: int, waits: _Waits, has: str
@@ -12452,6 +12303,46 @@ class _Agent:
             if not ended._may_be_applied:
                 raise
             return self._post(path, fields, key, has=has, patience=_EXIT_TIMEOUT, timeout=_EXIT_TIMEOUT)
+
+
+# _sync/full_syncs.py: Answers full syncs with a handler.
+
+class _FullSyncs(_Agent):
+    """A member's part in full syncs."""
+
+    def answer(self, handler: Callable[[str], Answer | None]) -> None:
+        """Opens this agent's session, and answers each full sync with the result of `handler(key)`.
+
+        Prefer `State.copy`, which tracks its own base, applies each sync's result and is listening once it is
+        open. With this low-level call, you must read the key again to get the result and your next base.
+
+        It returns when the swarm is deleted, the token is revoked, or the agent opens another session. If the hub
+        rejects an answer, the client logs a warning and continues.
+        """
+        handler = _Executor.adapt(handler)
+        events = self.swarm.hub._events(f"{self.swarm._path}{self._agent_path}/events", {}, resumes=False)
+        with contextlib.closing(events):
+            for name, _, request in events:
+                if name != "state_request":
+                    continue
+                try:
+                    # The handler's own requests may fail too.
+                    answer = handler(request["state_key"]) or Answer()
+                    self._post(f"/sync/{request['request_id']}/responses", _answer_fields(answer), has=None)
+                except (HubError, Unreachable) as error:
+                    if not isinstance(error, HubError) or error.code != "unknown_request":
+                        _log.warning("%s's answer for %s was not accepted: %s", self.agent, request["state_key"], error)
+
+
+def _answer_fields(answer: Answer) -> dict[str, JSON]:
+    fields = _without_none(
+        base=answer.base, ops=_stored_value(answer.ops), share=answer.share, timestamp=_timestamp(answer.timestamp))
+    if answer.ops is not None:
+        # Operations without a base count from the key's creation.
+        fields.setdefault("base", 0)
+    elif answer.has_value:
+        fields["value"] = _stored_value(answer.value)
+    return fields
 
 
 # _sync/locks.py: Reservations: advisory locks on files and names.
@@ -12669,11 +12560,10 @@ class _Mail(_Agent):
         that name gets the first question or its outcome, whatever its own text and change are. Cancelling the task
         withdraws the question. Without a name, a retried task asks again. See also `Transaction.ask_person`.
         """
-        fields = self._task_field(task, is_required=name is not None) | self.swarm._question_fields(
+        fields = self._task_field(task) | self.swarm._question_fields(
             question=question, choices=choices, default=default, person=person, role=role, timeout_ms=timeout_ms,
             on_answer=on_answer, name=name)
-        with _needing_transactions():
-            asked: Question = self._post("/questions", fields, id, has="state")
+        asked: Question = self._post("/questions", fields, id, has="state")
         _log_warning_of("question", asked)
         if wait_ms <= 0 or asked["state"] != "open":
             return asked
@@ -12688,8 +12578,7 @@ class _Mail(_Agent):
         to the person, and then pass its `hash` as `change_hash`.
         """
         fields = {"answer": answer} | _without_none(change_hash=change_hash)
-        with _needing_transactions():
-            return self._post(f"/questions/{_quote(question)}/answer", fields, id, has="state")
+        return self._post(f"/questions/{_quote(question)}/answer", fields, id, has="state")
 
     def withdraw_question(self, question: str, *, id: str | None = None) -> None:
         """Withdraws one of this agent's questions."""
@@ -12861,80 +12750,6 @@ class _Presence(_Agent):
         return self.swarm._call(
             "POST", f"{self._agent_path}/heartbeat", body, key=_idempotency_key(), has="heartbeat_interval_ms",
             **limits)
-
-
-# _sync/replicas.py: Offline replicas and full syncs.
-
-class _Replicas(_Agent):
-    """A member's calls for offline replicas and full syncs."""
-
-    def reserve(
-        self, replica: str, key: str, amount: int = 0, up: int = 0, *, id: str | None = None
-    ) -> dict[str, JSON]:
-        """Reserves part of a bounded counter's range for offline use, and returns the replica's total reservation."""
-        fields = {"replica": replica, "amount": amount, "up": up}
-        response = self._post(f"/state/{_quote(key)}/rights", fields, id, has="reserved")
-        return dict(response["reserved"])
-
-    def send_deltas(self, replica: str, deltas: list[dict[str, JSON]]) -> dict[str, JSON]:
-        """Uploads the writes of one of this agent's offline replicas. A delta that is sent twice is applied once.
-
-        `replica` is a random id of 16 hexadecimal digits. Each delta is applied atomically:
-
-            {"n": 1, "previous_hash": "0" * 16, "timestamp": "2026-01-01T00:00:00.000Z",
-             "ops": [{"state_key": "seen", "ops": [{"op": "add", "element": "x"}]}]}
-
-        In the next request, `n` is the response's `accepted_to` plus 1, and `previous_hash` is its `hash`.
-        """
-        return self._post(f"/replicas/{_quote(replica)}/deltas", {"deltas": deltas}, has="accepted_to")
-
-    def announce(self, replica: str, n: int) -> None:
-        """Reports that this agent has seen a replica's writes up to delta `n`, which the hub may not have."""
-        self._post(f"/replicas/{_quote(replica)}/announce", {"n": n}, has="announced")
-
-    def resolve_delta(self, replica: str, n: int) -> None:
-        """Removes a delta from the replica's list of rejected deltas."""
-        self._post(f"/replicas/{_quote(replica)}/resolve", {"n": n}, has="resolved")
-
-    def close_replica(self, replica: str) -> None:
-        """Closes one of this agent's offline replicas, and frees its reservations."""
-        self.swarm._call(
-            "DELETE", f"/replicas/{_quote(replica)}", query={"agent_id": self.agent}, key=_idempotency_key(),
-            has="closed")
-
-    def answer(self, handler: Callable[[str], Answer | None]) -> None:
-        """Opens this agent's session, and answers each full sync with the result of `handler(key)`.
-
-        Prefer `State.copy`, which tracks its own base, applies each sync's result and is listening once it is
-        open. With this low-level call, you must read the key again to get the result and your next base.
-
-        It returns when the swarm is deleted, the token is revoked, or the agent opens another session. If the hub
-        rejects an answer, the client logs a warning and continues.
-        """
-        handler = _Executor.adapt(handler)
-        events = self.swarm.hub._events(f"{self.swarm._path}{self._agent_path}/events", {}, resumes=False)
-        with contextlib.closing(events):
-            for name, _, request in events:
-                if name != "state_request":
-                    continue
-                try:
-                    # The handler's own requests may fail too.
-                    answer = handler(request["state_key"]) or Answer()
-                    self._post(f"/sync/{request['request_id']}/responses", _answer_fields(answer), has=None)
-                except (HubError, Unreachable) as error:
-                    if not isinstance(error, HubError) or error.code != "unknown_request":
-                        _log.warning("%s's answer for %s was not accepted: %s", self.agent, request["state_key"], error)
-
-
-def _answer_fields(answer: Answer) -> dict[str, JSON]:
-    fields = _without_none(
-        base=answer.base, ops=_stored_value(answer.ops), share=answer.share, timestamp=_timestamp(answer.timestamp))
-    if answer.ops is not None:
-        # Operations without a base count from the key's creation.
-        fields.setdefault("base", 0)
-    elif answer.has_value:
-        fields["value"] = _stored_value(answer.value)
-    return fields
 
 
 # _diffs/thawed.py: The editable lists and dicts of a draft. Each is a shallow copy that thaws a child when code first
@@ -13722,7 +13537,7 @@ class _CopyLifecycle(_ViewLifecycle[_LiveCopy]):
 
     def _take_rejection(self) -> EditRejected | None:
         with self._lock:
-            return self._live.take_rejection()
+            return self._live.rejections.take_all()
 
 
 # _sync/copies.py: A local copy of one key, which stays synchronized in the background.
@@ -13828,9 +13643,7 @@ class SynchronizedCopy(_CopyLifecycle, Generic[_Value]):
                 quantities = sealer.quantities | draft._quantities()
                 changes = _QuantityChanges(before, after, quantities) if quantities else None
                 draft._outcome = self._record_draft(opened, after, changes)
-                # Released programs may reuse parts of the other kinds' drafts.
-                if self.type == "document":
-                    sealer.close_containers()
+                sealer.close_containers()
             finally:
                 draft._close(self._shown)
         finally:
@@ -14039,8 +13852,7 @@ class _ConflictReader:
         before = None
         while remaining > 0:
             query = {"state_key": key, "limit": int(min(remaining, _PAGE_SIZE)), "before": before}
-            with _needing_documents():
-                page = self._swarm._call("GET", "/conflicts", query=query, has="conflicts")
+            page = self._swarm._call("GET", "/conflicts", query=query, has="conflicts")
             for kept in page["conflicts"]:
                 yield kept
             remaining -= len(page["conflicts"])
@@ -14050,8 +13862,7 @@ class _ConflictReader:
 
     def conflict(self, conflict: int | MergeConflict) -> KeptWrite | None:
         """Returns a refused write with all its conflicts in full. Returns None if it was settled or has expired."""
-        with _needing_documents():
-            return self._swarm._find(_conflict_path(conflict), "unknown_conflict", has="conflicts")
+        return self._swarm._find(_conflict_path(conflict), "unknown_conflict", has="conflicts")
 
 
 class _DocumentWriter:
@@ -14110,48 +13921,6 @@ class _DocumentWriter:
             if_revision=if_revision, type=type)
         return self._write_document(key, write, lease, id)
 
-    def update(
-        self, key: str, function: Callable[[JSON], JSON], *, default: JSON = None, attempts: int = 100,
-        lease: str | None = None,
-    ) -> Merged:
-        """Reads a document, calls `function(value)`, and merges the result.
-
-        If another write has changed the same part, even in the same way, it pauses and starts again. So `function` must
-        be safe to call more than once. A change to a part that `function` only reads does not repeat it. For that,
-        and for several keys, use `transact`.
-
-        `function` gets its own copy of the value, or of `default` if the key is absent. It returns the new value, or
-        changes a dict or list in place and returns None. This method never writes a None that `function` returns. With
-        asyncio, `function` can be async.
-
-        Raises:
-            MergeConflict: All `attempts` met a conflict. The hub does not keep these writes.
-            HubError: With the code `already_applied` or `trimmed`, a response was lost and the history was then
-                trimmed. The write is not repeated. Read the key to see whether it was applied.
-            TypeError: `function` returned None for a value that is not a dict or list.
-        """
-        if attempts < 1:
-            raise ValueError(f"attempts must be at least 1, not {attempts}")
-        call = _Executor.adapt(function)
-        pauses = _conflict_pauses()
-        while True:
-            reading = self._swarm.state.read(key)
-            draft = deepcopy(default) if reading is None else reading.value
-            value = _updated_value(key, draft, call(draft))
-            try:
-                # Without the condition, the hub would merge two values that both contain `default`, and would bring
-                # back what one of them had removed from it.
-                return self.merge(
-                    key, value, base=reading, same_change="refuse", keep=False,
-                    if_revision=0 if reading is None else None, lease=lease)
-            except HubError as error:
-                attempts -= 1
-                is_outdated = error.code in ("merge_conflict", "trimmed", "condition_failed")
-                if not is_outdated or error._may_have_applied or attempts < 1:
-                    raise
-                if not self._swarm.hub._runtime.sleep(next(pauses)):
-                    raise
-
     def settle(
         self, conflict: int | MergeConflict, *, prefer: _Side | None = None, choices: Sequence[_Side] | None = None,
         discard: bool = False, with_followers: bool = False, id: str | None = None,
@@ -14171,9 +13940,8 @@ class _DocumentWriter:
         body = _without_none(
             agent_id=self.agent, prefer=prefer, choices=choices, discard=discard or None,
             with_followers=with_followers or None)
-        with _needing_documents(), _needing_followers():
-            return self._swarm._call(
-                "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
+        return self._swarm._call(
+            "POST", f"{_conflict_path(conflict)}/settle", body, key=_idempotency_key(id), has="keys")
 
     def _write_document(self, key: str, write: Write, lease: str | None, id: str | None) -> Merged:
         self._swarm._keep_unknown_fields(write)
@@ -14184,8 +13952,7 @@ class _DocumentWriter:
         is_remembered = is_typed and "merge" in body
         if is_remembered:
             body["merge"] = json.loads(_encode_json(body["merge"]))
-        with _needing_documents():
-            response = self._swarm._post_writes(path, body, id, has="merged")
+        response = self._swarm._call("POST", path, body, key=_idempotency_key(id), has="merged")
         _SENT_VALUES.add([write], [response])
         merged = Merged._from_json(response)
         if is_remembered:
@@ -14198,17 +13965,6 @@ def _conflict_path(conflict: int | MergeConflict) -> str:
     if id is None:
         raise ValueError("the hub did not keep this write, so it has no conflict id; read the key and write again")
     return f"/conflicts/{_quote(str(id))}"
-
-
-def _updated_value(key: str, draft: JSON, returned: JSON) -> JSON:
-    """The value to write after the function of `update` was called with `draft`."""
-    if returned is not None:
-        return returned
-    if isinstance(draft, (dict, list)):
-        return draft
-    raise TypeError(
-        f"the function for {key!r} returned None, and cannot have changed a {type(draft).__name__} in place; "
-        "return the new value, or use merge to write null")
 
 
 # _copies/store_folders.py: Finds, inspects and removes the stores below a folder. Its functions block.
@@ -15247,7 +15003,7 @@ class Transaction:
     part that the function has not changed or edited.
     """
 
-    def __init__(self, swarm: Swarm, patience: float | None, *, completes_task: bool = False) -> None:
+    def __init__(self, swarm: Swarm, patience: float | None, *, completes_task: bool) -> None:
         self._swarm = swarm
         self._patience = patience
         self._calls = _Calls()
@@ -15293,7 +15049,7 @@ class Transaction:
         """Returns what `read` returns for each key, in the same order, with one request for up to 100 keys.
 
         Later calls of `read`, `edit`, `set` and `remove` for these parts need no request. So call this first, with all
-        keys that the function will use. Large values can take more requests, and a hub up to 0.7.0 takes one per key.
+        keys that the function will use. Large values can take more requests.
         """
         if isinstance(keys, (str, bytes)):
             raise TypeError(f"keys must be a list of keys, not {keys!r}; use read for one key")
@@ -15417,30 +15173,16 @@ class Transaction:
         must_confirm = False
         while (missing := draft.path_to_fetch(path)) is not None:
             request = self._state.read_request(key, missing, must_confirm=must_confirm)
-            with _needing_transactions(is_new_route=True):
-                response = self._send(f"/state/{_quote(key)}/read", request, has="check")
+            response = self._send(f"/state/{_quote(key)}/read", request, has="check")
             must_confirm = not self._state.receive(request, [response])
         return draft
 
     def _open_many(self, keys: list[str], path: _Path) -> None:
-        hub = self._swarm.hub
         must_confirm = False
         while missing := self._state.parts_to_fetch(keys, path):
-            if not hub._can_read_many:
-                for key, _ in missing:
-                    self._open(key, path)
-                continue
             request = self._state.read_many_request(missing, must_confirm=must_confirm)
-            try:
-                response = self._send("/read", request, has="parts")
-            except HubError as error:
-                if error.status not in (404, 405):
-                    raise
-                # If a single read works, the route is missing, and not the swarm.
-                self._open(missing[0][0], path)
-                hub._can_read_many = False
-            else:
-                must_confirm = not self._state.receive(request, response["parts"])
+            response = self._send("/read", request, has="parts")
+            must_confirm = not self._state.receive(request, response["parts"])
 
     def _send(self, route: str, request: _ReadRequest, *, has: str) -> JSON:
         try:
@@ -15587,10 +15329,9 @@ class StateReader(_ConflictReader):
             wait = None if wait_ms is None or at_least is None else poll.next_wait_ms()
             query = {"at": at, "at_least": at_least, "wait_ms": wait, "path": path, "section": section}
             try:
-                with _needing_documents() if path else contextlib.nullcontext():
-                    return Reading._from_json(self._swarm._call(
-                        "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key",
-                        headers=self._read_headers))
+                return Reading._from_json(self._swarm._call(
+                    "GET", f"/state/{_quote(key)}", query=query, wait_ms=wait or 0, has="state_key",
+                    headers=self._read_headers))
             except HubError as error:
                 if error.code in ("unknown_key", "unknown_path"):
                     return None
@@ -15669,8 +15410,7 @@ class StateReader(_ConflictReader):
         A document write has a `patch`. With `as_patch`, it has no `delta`, which can be as large as the value.
         """
         query = {"limit": limit, "before": before, "as": "patch" if as_patch else None}
-        with _needing_documents() if as_patch else contextlib.nullcontext():
-            return self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
+        return self._swarm._call("GET", f"/state/{_quote(key)}/history", query=query, has="changes")
 
     def explain(self, key: str, *, path: str | None = None, limit: int | None = None) -> Explanation:
         """Returns the writes that make up a key's current value. Each list has at most `limit` items.
@@ -15678,8 +15418,7 @@ class StateReader(_ConflictReader):
         For a document, `authors` names the last author of each path or line, or of those at and below `path`.
         """
         query = {"path": path, "limit": limit}
-        with _needing_documents() if path else contextlib.nullcontext():
-            return self._swarm._call("GET", f"/state/{_quote(key)}/explain", query=query, has="parts")
+        return self._swarm._call("GET", f"/state/{_quote(key)}/explain", query=query, has="parts")
 
     def sync(
         self, key: str, timeout_ms: int = 5000, quorum: int | None = None, *, all: bool = False,
@@ -15692,10 +15431,9 @@ class StateReader(_ConflictReader):
         values merge. The default is `lww`.
         """
         body = _without_none(timeout_ms=timeout_ms, quorum=quorum, all=True if all else None, strategy=strategy)
-        with _needing_copies():
-            return self._swarm._call(
-                "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
-                timeout=self._swarm.hub.timeout + timeout_ms / 1000)
+        return self._swarm._call(
+            "POST", f"/state/{_quote(key)}/sync", body, key=_idempotency_key(), has="responders",
+            timeout=self._swarm.hub.timeout + timeout_ms / 1000)
 
     @overload
     def copy(
@@ -15946,8 +15684,7 @@ class State(StateReader, _DocumentWriter):
         values, each with a `base` for the next check.
         """
         body = _without_none(agent_id=self.agent, lease=lease) | self._swarm._change_fields(writes, checks)
-        with _needing_documents(writes), _needing_transactions():
-            outcome: BatchOutcome = self._swarm._post_writes("/batch", body, id, has="keys")
+        outcome: BatchOutcome = self._swarm._call("POST", "/batch", body, key=_idempotency_key(id), has="keys")
         _SENT_VALUES.add(body.get("writes"), outcome["keys"])
         return outcome
 
@@ -16048,8 +15785,7 @@ class State(StateReader, _DocumentWriter):
         if not isinstance(key, str):
             raise TypeError(f"a key must be a string, not {key!r}")
         body = target | {"state_key": key, "author": self.agent, "dry_run": dry_run}
-        with _needing_undo():
-            return self._swarm._call("POST", "/rewind", body, key=_idempotency_key(id), has="changes")
+        return self._swarm._call("POST", "/rewind", body, key=_idempotency_key(id), has="changes")
 
     def rewind(
         self, *, agent: str | None = None, since: str | int | None = None, revision: str | int | None = None,
@@ -16292,8 +16028,7 @@ class _Tasks(_Agent):
                 raise ValueError("a function makes its own writes, checks and ids; do not pass them with it")
             return self._complete_with(token, result, messages=messages, attempts=attempts)
         fields = _without_none(result=result, messages=messages) | self.swarm._change_fields(writes, checks)
-        with _needing_documents(writes or ()), _needing_transactions():
-            outcome = self._send_completion(token, fields, id)
+        outcome = self._send_completion(token, fields, id)
         _SENT_VALUES.add(fields.get("writes"), outcome.get("keys", ()))
         return outcome
 
@@ -16302,8 +16037,7 @@ class _Tasks(_Agent):
 
         Each item has a `token`, and optionally the `result`, `writes`, `checks` and `messages` of `complete`, but no
         function. Items succeed or fail independently. A failed item's outcome has an `error` with a `code`, such as
-        `lease_lost`. A malformed item raises `HubError`, and then no task is completed. The call is safe to repeat. It
-        needs a hub of version 0.3.0 or later.
+        `lease_lost`. A malformed item raises `HubError`, and then no task is completed. The call is safe to repeat.
 
         An item's `ask` is a dict with the arguments of `Transaction.ask_person`.
         """
@@ -16314,10 +16048,7 @@ class _Tasks(_Agent):
             | self.swarm._change_fields(completion.get("writes"), completion.get("checks"))
             | ({"ask": self.swarm._question_fields(**completion["ask"])} if completion.get("ask") else {})
             for completion in completions]
-        with (
-            _needing_documents(write for item in items for write in item.get("writes", ())), _needing_transactions(),
-            _completing(item.get("token") for item in items) as completed,
-        ):
+        with _completing(item.get("token") for item in items) as completed:
             response = self._post("/tasks/complete", {"completions": items}, has="results")
             for item, outcome in zip(items, response["results"], strict=False):
                 if "error" not in outcome:
@@ -16370,7 +16101,6 @@ class _Tasks(_Agent):
         fields = _without_none(ended_by=_timestamp(ended_by), dry_run=dry_run)
         count = 0
         if questions:
-            # This comes first, so that a hub without the route removes nothing.
             response = self._post("/questions/prune", fields, id and f"questions/{id}", has="questions")
             count = int(response["questions"])
         response = self._post("/prune", fields | _without_none(dead=dead or None), id, has="tasks")
@@ -16461,8 +16191,7 @@ class _Votes(_Agent):
             algorithm=algorithm, f=f, threshold=threshold, participation=participation, electorate=electorate,
             timeout_ms=timeout_ms, about=about, on_approval=items, fallback=fallback, options=options,
             late_voters=late_voters or None) | self._task_field(task)
-        with _needing_transactions():
-            proposal: Proposal = self._post("/proposals", fields | {"body": body}, id, has="decision")
+        proposal: Proposal = self._post("/proposals", fields | {"body": body}, id, has="decision")
         _log_warning_of("proposal", proposal)
         return proposal
 
@@ -16912,20 +16641,15 @@ class _Reporter:
         self._completions: collections.deque[tuple[Lease, bytes]] = collections.deque()
         # None while no batch is in flight.
         self.batch_sent_at: float | None = None
-        self._hub_has_batches = True
-        self._hub_has_batch_claims = True
 
     @property
     def can_carry_claim(self) -> bool:
-        """Whether completions are queued, and the hub may accept a claim with them."""
-        return self._hub_has_batch_claims and bool(self._completions)
+        """Whether completions are queued, so that a claim can go with them."""
+        return bool(self._completions)
 
     def complete(self, lease: Lease, item: bytes) -> None:
         """Queues a completion for the next `flush`. `item` is the JSON object with its token and result."""
-        if self._hub_has_batches:
-            self._completions.append((lease, item))
-        else:
-            self._complete_alone(lease, item)
+        self._completions.append((lease, item))
 
     def fail(self, lease: Lease, error: BaseException) -> None:
         fields = _failure_fields(error, self._retries.backoff_ms(lease.attempt, random.random()))
@@ -16963,13 +16687,7 @@ class _Reporter:
         self, batch: list[tuple[Lease, bytes]], claim: _BatchClaim, requested_at: tuple[float, float], response: JSON,
         error: BaseException | None,
     ) -> None:
-        if isinstance(error, HubError) and error.field == "/claim":
-            # Hubs up to 0.7.0 do not know the field, and have completed nothing.
-            self._hub_has_batch_claims = False
-            self.batch_sent_at = None
-            self._completions.extendleft(reversed(batch))
-        else:
-            self._batch_sent(batch, response, error)
+        self._batch_sent(batch, response, error)
         tasks = response.get("tasks") if error is None else None
         claim.done(None if tasks is None else [Lease._from_json(task, requested_at) for task in tasks])
 
@@ -16984,11 +16702,6 @@ class _Reporter:
                 else:
                     self._completion_sent(lease, None, rejection)
             return
-        if isinstance(error, HubError) and not isinstance(error, NotTheHub) and error.status in (404, 405):
-            # Hubs before 0.3.0 do not have the route.
-            self._hub_has_batches = False
-            batch += self._completions
-            self._completions.clear()
         # One invalid result rejects the whole batch. Sending each alone finds it.
         for lease, item in batch:
             self._complete_alone(lease, item)
@@ -17428,7 +17141,7 @@ class _Worker:
 
 # _sync/member.py: An agent's complete API.
 
-class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _Replicas):
+class Member(_Presence, _Tasks, _Locks, _Mail, _Votes, _FullSyncs):
     """An agent in a swarm. All its writes carry its name. Get it from `Swarm.join`.
 
     `state` reads and writes the shared state, and `memory` reads and writes named values in namespaces.
@@ -17608,14 +17321,6 @@ class Swarm:
         """
         return self._call("POST", "/trim", timeout=self.hub.timeout + _TRIM_TIMEOUT, has="horizon")
 
-    def replicas(self) -> list[ReplicaStatus]:
-        """Returns the offline replicas that the journal knows."""
-        return [replica for replica in self._pages("/replicas", "replicas")]
-
-    def replica(self, id: str) -> ReplicaStatus | None:
-        """Returns an offline replica, or None if it is unknown."""
-        return self._find(f"/replicas/{_quote(id)}", "unknown_replica", has="replica")
-
     def agents(self) -> list[AgentStatus]:
         """Returns the registered agents with their health, sorted by name."""
         return [agent for agent in self._pages("/agents", "agents")]
@@ -17761,8 +17466,7 @@ class Swarm:
             HubError: With `refuse_drops`, the code is `invalid` if anything would be dropped. Nothing was changed.
         """
         body = _without_none(policy=policy, refuse_drops=refuse_drops or None)
-        with _needing_policy_route():
-            response = self._call("PUT", "/policy", body, key=_idempotency_key(id), has="dropped")
+        response = self._call("PUT", "/policy", body, key=_idempotency_key(id), has="dropped")
         report = PolicyReport._from_json(response)
         report._warn(policy["pattern"])
         return report
@@ -17778,8 +17482,7 @@ class Swarm:
         self._call("PUT", "", settings | changes, key=_idempotency_key(), has="epoch")
 
     def _pending_changes(self, path: str) -> list[PendingChange]:
-        with _needing_transactions(is_new_route=True):
-            response = self._call("GET", path, has="changes")
+        response = self._call("GET", path, has="changes")
         return list(map(PendingChange._from_json, response["changes"]))
 
     def _change_fields(self, writes: Sequence[JSON] | None, checks: Sequence[_Check] | None) -> dict[str, JSON]:
@@ -17826,15 +17529,6 @@ class Swarm:
             # The hub rejects such a base again in its response to the write.
             return
         write.keep_unknown_fields(None if reading is None else reading.value)
-
-    def _post_writes(self, path: str, body: dict[str, JSON], id: str | None, *, has: str) -> JSON:
-        key = _idempotency_key(id)
-        try:
-            return self._call("POST", path, body, key=key, has=has)
-        except HubError as error:
-            if (reduced := _for_older_hub(body, error)) is None:
-                raise
-        return self._call("POST", path, reduced, key=key, has=has)
 
     def _call(self, method: str, path: str, body: JSON = None, **options: Any) -> JSON:
         return self.hub._call(method, self._path + path, body, **options)
@@ -17956,18 +17650,17 @@ class Hub(_StreamingClient):
         `tokens`. With `revoke_tokens`, they are revoked first, and listed in `revoked_tokens`. That list can be
         incomplete after a lost response.
 
-        Returns None if the hub has deleted the swarm without a report. Hubs up to 0.7.0 never send one.
+        Returns None if the swarm is deleted, but the response with the report was lost.
         """
         query = {"revoke_tokens": _query_flag(revoke_tokens or None)}
         try:
-            deletion: SwarmDeletion = self._call(
+            return self._call(
                 "DELETE", f"/v1/swarms/{_quote(name)}", query=query, key=_idempotency_key(), has="deleted")
         except HubError as error:
             # After a restart, the hub does not remember that an earlier attempt deleted the swarm.
             if not (error._was_retried and error.code == "unknown_swarm"):
                 raise
             return None
-        return deletion if "tokens" in deletion else None
 
     def tokens(self) -> list[Token]:
         """Returns the tokens that the caller may revoke, without their secrets. Needs the admin role."""
@@ -18054,13 +17747,7 @@ class Hub(_StreamingClient):
         body |= _without_none(
             prefer=prefer, same_change=same_change, merge=None if rules is None else dict(rules), format=format)
         body = _stored_write(body, is_merged=True)
-        with _needing_documents():
-            try:
-                return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
-            except HubError as error:
-                if (reduced := _for_older_hub(body, error)) is None:
-                    raise
-            return self._call("POST", "/v1/merge", reduced, is_read_only=True, has="conflicts")
+        return self._call("POST", "/v1/merge", body, is_read_only=True, has="conflicts")
 
     def conflicts(
         self, versions: Sequence[StateVersion | Mapping[str, JSON]], strategy: Strategy | None = None

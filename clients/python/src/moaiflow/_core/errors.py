@@ -42,7 +42,7 @@ class HubError(_PrintableError):
         # Whether an earlier attempt of this request may have been applied.
         self._was_retried = False
         # Whether the write may have been applied despite this error. It must then not be repeated under a new id.
-        self._may_have_applied = _reports_applied_write(problem)
+        self._may_have_applied = self.code == "already_applied"
         # Whether the hub refused a token from a function, which may later return a valid one.
         self._awaits_token = False
         location = f"{self.field}: " if self.field and self.field not in self.detail else ""
@@ -158,23 +158,8 @@ class EditRejected(_PrintableError):
             self._patch = patch = patch()
         return patch
 
-    @patch.setter
-    def patch(self, patch: list[dict[str, JSON]]) -> None:
-        self._patch = patch
-
     def _message(self) -> str:
         return f"{self.code}: {self.detail}" + (f" (and {self.other_count} more)" if self.other_count else "")
-
-
-class _EditTooLarge(EditRejected, ValueError):
-    """The copy has refused an edit that the hub would reject for its size. Programs catch either base class."""
-
-    def __init__(self, detail: str) -> None:
-        super().__init__("value_too_large", detail, [])
-        self.args = (detail,)
-
-    def _message(self) -> str:
-        return self.detail
 
 
 class StoreError(_PrintableError):
@@ -221,14 +206,6 @@ class WaitEnded(BaseException):
 
     # Whether an attempt of the interrupted request may have been applied.
     _may_be_applied = True
-
-
-def _reports_applied_write(problem: dict[str, JSON]) -> bool:
-    """Whether the hub has handled the request before, and no longer has its response."""
-    if problem.get("code") == "trimmed":
-        # Hubs up to 0.5.0 have one code for this and for a stale base.
-        return "horizon" in problem and "state_key" not in problem
-    return problem.get("code") == "already_applied"
 
 
 def _is_transient(error: HubError | Unreachable) -> bool:
