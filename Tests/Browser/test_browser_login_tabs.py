@@ -30,9 +30,6 @@ APPEND = "copy.edit(draft => draft.value.log.push(values[0])); await copy.flush(
 WITHOUT_LONG_TIMERS = """
     const {setTimeout: real} = window;
     window.setTimeout = (callback, ms) => real(callback, ms > 2000 ? 600_000 : ms);"""
-OLDER_HUB = """
-    const {fetch: direct} = window;
-    window.fetch = (url, options) => direct(url.replace("/copies/channel", "/copies/unknown"), options);"""
 SHORT_SECONDS = 10
 
 
@@ -89,12 +86,6 @@ class LoginTabTests(BrowserClientTestCase):
             const {state} = new hub.constructor(values[0], {token: values[1]}).swarm();
             return state.watch("board").catch(error => error.status);""", self.url, untrusted)
         self.assertEqual(status, 401)
-
-    def test_with_an_older_hub_only_tabs_with_the_same_token_share_a_stream(self) -> None:
-        shared = self.sign()
-        for token in [shared, shared, self.sign()]:
-            self.open_tab(token, prelude=OLDER_HUB)
-        eventually(lambda: self.count_streams() == 2)
 
     @pytest.mark.real_time
     def test_a_tab_receives_nothing_while_its_token_is_expired(self) -> None:

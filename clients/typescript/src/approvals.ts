@@ -2,7 +2,6 @@
 
 import type {Api} from "./api.js";
 import {PreparedWrites} from "./documents/writes.js";
-import {HubError} from "./errors.js";
 import type {Write} from "./generated/requests.js";
 import {currentTask} from "./running-handlers.js";
 import type {TaskReference} from "./tasks.js";
@@ -20,25 +19,11 @@ export interface TaskOption {
 }
 
 /**
- * Calls `send` with the task that the options or the running handler give.
+ * The task that the options or the running handler give.
  * @internal
  */
-export async function sendWithTask<T>(
-    api: Api, {task: given, name}: TaskOption&{name?: string},
-    send: (task: string|undefined) => Promise<T>): Promise<T> {
-  const task = given === undefined ? currentTask(api.swarm) : typeof given === "number" ? String(given) : given;
-  try {
-    return await send(task ?? undefined);
-  } catch (error) {
-    // An older hub does not know the field. It also could not ask a named question only once.
-    if (name !== undefined || !isTaskFieldUnknown(error)) throw error;
-    return send(undefined);
-  }
-}
-
-/** Only the detail tells this error from that of a task reference which is wrong. */
-function isTaskFieldUnknown(error: unknown): boolean {
-  return error instanceof HubError && error.problem.field === "/task" && error.problem.detail.includes("no such field");
+export function taskFor(api: Api, {task}: TaskOption): string|undefined {
+  return task === undefined ? currentTask(api.swarm) : task?.toString();
 }
 
 /** @internal */

@@ -30,7 +30,6 @@ interface Pending extends SlotCompletion {
 export class CompletionQueue {
   private readonly pending: Pending[] = [];
   private isFlushing = false;
-  private hubHasBatches = true;
 
   constructor(private readonly api: Api, private readonly nextClaims: NextClaims, private readonly agentId: string) {}
 
@@ -60,7 +59,7 @@ export class CompletionQueue {
   }
 
   private async send(batch: Pending[]): Promise<void> {
-    if (this.hubHasBatches && (batch.length > 1 || this.nextClaims.countFor(batch) > 0)) {
+    if (batch.length > 1 || this.nextClaims.countFor(batch) > 0) {
       try {
         const outcomes = await this.nextClaims.complete(batch, REPORT);
         return batch.forEach((item, i) => (outcomes[i] instanceof HubError ? item.reject : item.resolve)(outcomes[i]));
@@ -68,8 +67,7 @@ export class CompletionQueue {
         if (error instanceof UnreachableError || (error instanceof HubError && mayRecover(error))) {
           return batch.forEach(item => item.reject(error));
         }
-        // Either the hub is older than 0.3, or one malformed item made it reject all. Single requests settle both.
-        if (error instanceof HubError && [404, 405].includes(error.status)) this.hubHasBatches = false;
+        // One malformed item makes the hub reject all. In single requests, only that item fails.
       }
     }
     await Promise.all(batch.map(item => this.sendAlone(item)));

@@ -193,11 +193,7 @@ export function extendMessage(error: Error, suffix: string): void {
  * @internal
  */
 export function mayHaveApplied(error: unknown): boolean {
-  if (!(error instanceof HubError)) return false;
-  const {code, horizon, stateKey}: {code: string, horizon?: number, stateKey?: string} = error.problem;
-  // Hubs up to 0.5.0 report `already_applied` as `trimmed`, with a horizon and without a key.
-  const isOlderForm = code === "trimmed" && horizon !== undefined && stateKey === undefined;
-  return code === "already_applied" || isOlderForm || inconclusive.has(error);
+  return error instanceof HubError && (error.code === "already_applied" || inconclusive.has(error));
 }
 
 /**

@@ -29,7 +29,7 @@ export interface DeleteSwarmOptions extends WriteOptions {
   revokeTokens?: boolean;
 }
 
-/** Both lists are undefined if the hub is 0.7.0 or older, or if its response was lost. */
+/** Both lists are undefined if the hub's response was lost. */
 export interface SwarmDeletion {
   /** The IDs of the stored tokens that still name the swarm. */
   tokens?: string[];
@@ -114,8 +114,7 @@ export class Hub {
   deleteSwarm(name: string, options?: DeleteSwarmOptions): Promise<SwarmDeletion>;
   async deleteSwarm(name: string, {revokeTokens, ...call}: DeleteSwarmOptions = {}): Promise<SwarmDeletion> {
     let wasRetried = false;
-    // An older hub does not know the parameter.
-    const query = {revokeTokens: revokeTokens || undefined};
+    const query = {revokeTokens};
     const delivery = {...call, onUncertain: () => wasRetried = true};
     try {
       const {tokens, revokedTokens} = await new Api(this.transport, name).call("DELETE ~", {query}, delivery);

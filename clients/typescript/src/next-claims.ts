@@ -39,15 +39,13 @@ interface Claimed {
 
 /** Claims a worker's next tasks in the request that completes its previous tasks. */
 export class NextClaims {
-  private hubHasClaims = true;
-
   constructor(
       private readonly api: Api, private readonly tasks: Tasks, private readonly watchdog: Watchdog,
       private readonly terms: ClaimTerms, private readonly stopping: AbortSignal) {}
 
   /** The number of tasks that these completions would claim. */
   countFor(batch: readonly SlotCompletion[]): number {
-    return this.hubHasClaims ? batch.filter(({slot}) => slot?.wantsNext()).length : 0;
+    return batch.filter(({slot}) => slot?.wantsNext()).length;
   }
 
   /** Completes the batch like `completeMany`, and gives the claimed tasks to the slots of the accepted completions. */
@@ -55,16 +53,8 @@ export class NextClaims {
     const completions = batch.map(item => item.completion);
     const count = this.countFor(batch);
     if (count === 0) return this.tasks.completeMany(completions, delivery);
-    let claimed: Claimed;
-    try {
-      claimed = await this.watchdog.guardClaim(() => this.request(completions, count, delivery));
-    } catch (error) {
-      // An older hub rejects the unknown field, and completes nothing.
-      if (!(error instanceof HubError && error.problem.field === "/claim")) throw error;
-      this.hubHasClaims = false;
-      return this.tasks.completeMany(completions, delivery);
-    }
-    const {outcomes, tasks, requestedAt} = claimed;
+    const {outcomes, tasks, requestedAt} =
+        await this.watchdog.guardClaim(() => this.request(completions, count, delivery));
     for (const [index, {slot}] of batch.entries()) {
       if (!slot || outcomes[index] instanceof HubError) continue;
       const task = tasks.shift();

@@ -17,10 +17,9 @@ import type {BatchResult, Change, KeySummary, Reading, Written} from "./generate
 import type {Explanation, KeptWrite, KeyEvent, RewindReport} from "./generated/responses.js";
 import {Json, JsonObject, stringify} from "./json.js";
 import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
-import {isNode} from "./platform/node-modules.js";
 import {removalsOf, restoreOperations} from "./plain-writes.js";
 import type {Fields, Result} from "./route-types.js";
-import {runTransaction, unlessEmpty} from "./transactions/transact.js";
+import {runTransaction} from "./transactions/transact.js";
 import type {HubTransaction, PreparedChange, PrepareOptions} from "./transactions/types.js";
 import type {TransactionFunction, TransactOptions} from "./transactions/types.js";
 import {fromWire} from "./wire.js";
@@ -192,9 +191,7 @@ export class StateReader {
    * how the agents' values merge.
    */
   async sync(key: string, options: Fields<"POST ~/state/{state_key}/sync"> = {}): Promise<SyncReport> {
-    const [call, fields] = split(options);
-    // An older hub does not know the field.
-    const body = {...fields, all: fields.all || undefined};
+    const [call, body] = split(options);
     // The hub asks the copies twice.
     const delivery = {...call, waitMs: 2 * (body.timeoutMs ?? SYNC_TIMEOUT_MS)};
     const report = await this.api.call("POST ~/state/{state_key}/sync", {path: {stateKey: key}, body}, delivery);
@@ -246,9 +243,8 @@ export class State extends StateReader {
   /** @internal */
   constructor(api: Api, private readonly agentId: string) {
     super(api, agentId);
-    // The hub accepts a reading's revision as a base if it knows who has read the value. A browser could not read from
-    // a hub of 0.6.0 with this header, because that hub's CORS policy does not allow it.
-    if (isNode()) this.readHeaders["moai-reader"] = encodeURIComponent(agentId);
+    // The hub accepts a reading's revision as a base if it knows who has read the value.
+    this.readHeaders["moai-reader"] = encodeURIComponent(agentId);
   }
 
   /**
@@ -368,7 +364,7 @@ export class State extends StateReader {
   transact<T>(change: TransactionFunction<T, HubTransaction>, options: TransactOptions = {}): Promise<T> {
     const {lease, signal} = options;
     return runTransaction(this.api, "writes", change, options, async ({writes, checks, result}) => {
-      if (writes.length > 0) await this.batch(writes, {checks: unlessEmpty(checks), lease, signal});
+      if (writes.length > 0) await this.batch(writes, {checks, lease, signal});
       return result;
     });
   }
@@ -381,8 +377,7 @@ export class State extends StateReader {
   /** Applies or discards a rejected document write. Settling another agent's write requires the admin role. */
   async settle(id: number, settlement: Settlement): Promise<BatchResult> {
     const [call, fields] = split(settlement);
-    // An older hub does not know the field.
-    const body = {...fields, withFollowers: fields.withFollowers || undefined, agentId: this.agentId};
+    const body = {...fields, agentId: this.agentId};
     return this.api.call("POST ~/conflicts/{conflict}/settle", {path: {conflict: String(id)}, body}, call);
   }
 

@@ -11,7 +11,7 @@ import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
 import type {QuestionOptions} from "./questions.js";
 import type {Fields, Result} from "./route-types.js";
 import {currentTraceContext} from "./tracing.js";
-import {runTransaction, unlessEmpty} from "./transactions/transact.js";
+import {runTransaction} from "./transactions/transact.js";
 import type {CompleteWithOptions, HubTransaction, TransactionFunction} from "./transactions/types.js";
 
 /** A task's id, its number, its name, or "PLAN/NAME". */
@@ -188,13 +188,12 @@ export class Tasks extends TaskReader {
       Promise<T> {
     const {messages, signal} = options;
     return runTransaction(this.api, "completion", change, options, async ({writes, checks, result}, ask) => {
-      const completion = {result, writes: unlessEmpty(writes), checks: unlessEmpty(checks), messages, ask};
-      await this.complete(token, {...completion, signal});
+      await this.complete(token, {result, writes, checks, messages, ask, signal});
       return result;
     });
   }
 
-  /** Completes up to 1,000 tasks in one request. Returns the result or the error of each, in order. Needs hub 0.3. */
+  /** Completes up to 1,000 tasks in one request. Returns the result or the error of each, in order. */
   async completeMany(completions: ReadonlyArray<Omit<Completion, "ask">&CompletionAsk>, options: WriteOptions = {}):
       Promise<CompletionOutcome[]> {
     return (await this.completeAndClaim(completions, undefined, options)).outcomes;
@@ -262,7 +261,6 @@ export class Tasks extends TaskReader {
   async prune(endedBy: Date|string, options: PruneOptions&{questions?: boolean} = {}): Promise<PruneReport|number> {
     const [call, {questions: withQuestions, ...fields}] = split(options);
     const body = {endedBy, dryRun: fields.dryRun, agentId: this.agentId};
-    // Questions go first, so that an older hub refuses the call before it has removed anything.
     const idempotencyKey = call.idempotencyKey && `${call.idempotencyKey}/questions`;
     const pruned = withQuestions && await this.api.call("POST ~/questions/prune", {body}, {...call, idempotencyKey});
     const {tasks} = await this.api.call("POST ~/prune", {body: {...fields, ...body}}, call);

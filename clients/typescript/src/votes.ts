@@ -1,5 +1,5 @@
 import {Api, paginate, split} from "./api.js";
-import {Approval, approvalItems, logWarning, sendWithTask, TaskOption} from "./approvals.js";
+import {Approval, approvalItems, logWarning, taskFor, TaskOption} from "./approvals.js";
 import {unlessMissing} from "./errors.js";
 import type {Proposal, ProposalSummary, ProposedChange, Tally} from "./generated/responses.js";
 import {stringifyCanonical} from "./json.js";
@@ -61,9 +61,8 @@ export class Votes extends VoteReader {
   async propose(body: unknown, options: ProposeOptions = {}): Promise<Result<"POST ~/proposals">> {
     const [call, fields] = split(options);
     const onApproval = fields.onApproval && approvalItems(this.api, fields.onApproval);
-    const proposal = {...fields, onApproval, body, agentId: this.agentId};
-    const send = (task: string|undefined) => this.api.call("POST ~/proposals", {body: {...proposal, task}}, call);
-    return logWarning(this.api, await sendWithTask(this.api, options, send));
+    const proposal = {...fields, onApproval, body, task: taskFor(this.api, options), agentId: this.agentId};
+    return logWarning(this.api, await this.api.call("POST ~/proposals", {body: proposal}, call));
   }
 
   /** Casts or changes this agent's vote. */

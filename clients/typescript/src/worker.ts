@@ -17,7 +17,7 @@ import {labelFor, reasonFor} from "./task-text.js";
 import type {ClaimedTask, Tasks} from "./tasks.js";
 import {HandlerTimeout, TimeLimit} from "./time-limit.js";
 import {runTraced} from "./tracing.js";
-import {runTransaction, unlessEmpty} from "./transactions/transact.js";
+import {runTransaction} from "./transactions/transact.js";
 import type {TransactionFunction} from "./transactions/types.js";
 import {Backoff} from "./transport/backoff.js";
 import {outlastTokenProblems} from "./transport/token-retries.js";
@@ -326,6 +326,11 @@ export class Worker<Payload> {
 }
 
 /** A function with `toJSON`, such as an edit's handle, is a result. */
+/** Most completions have no writes, checks or messages, and a batch can have a thousand completions. */
+function unlessEmpty<T>(items: readonly T[]): readonly T[]|undefined {
+  return items.length > 0 ? items : undefined;
+}
+
 function isTransactionFunction(returned: unknown): returned is TransactionFunction {
   return typeof returned === "function" && !("toJSON" in returned);
 }

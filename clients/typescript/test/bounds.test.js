@@ -104,10 +104,3 @@ test("a transaction that catches an overdraft or has invalid bounds commits noth
   await assert.rejects(alice.state.transact(tx => tx.increment("stock", {path: "/kettles", min: NaN})), TypeError);
   assert.deepEqual([await alice.state.get("orders"), await alice.state.get("stock")], [undefined, {kettles: 1}]);
 });
-
-test("an older hub's refusal of a bound reaches the caller", async ({proxy, connect}) => {
-  const {url, requests} = await proxy(request => void (request.text = request.text.replace(`"min"`, `"nim"`)));
-  const {state} = connect(url).alice;
-  await assert.rejects(state.transact(tx => tx.increment("seats", {by: -1, min: 0})), {status: 422});
-  assert.equal(requests.length, 1);
-});

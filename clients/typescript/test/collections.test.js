@@ -231,13 +231,6 @@ test("a bad query fails only its own collection, and releases its store", async 
   await eventually(() => list.rows.size === 1);
 });
 
-test("an older hub gives a clear error", async ({proxy, connect}) => {
-  const problem = JSON.stringify({type: "about:blank", title: "Not Found", status: 404, code: "not_found", detail: ""});
-  const refuse = response => response.writeHead(404, {"content-type": "application/problem+json"}).end(problem);
-  const {url} = await proxy((request, response) => request.url.endsWith("/collect") && refuse(response));
-  await assert.rejects(connect(url).bob.state.collection("t/"), /too old for collections; upgrade the hub/);
-});
-
 test("the 101st collection is refused until one closes", async ({alice}) => {
   const lists = await Promise.all(range(100).map(n => alice.state.collection(`${n}/`)));
   await assert.rejects(

@@ -147,15 +147,10 @@ test("a copy that cannot open does not affect the others of its request", async 
   assert.deepEqual(opened.map(each => each.status), ["fulfilled", "rejected", "fulfilled"]);
 });
 
-test("opening a copy reports an old hub, a wrong server and an unknown swarm at once", async context => {
+test("opening a copy reports a wrong server and an unknown swarm at once", async context => {
   const {hub, proxy, connect} = context;
-  const old = await proxy((request, response) => response.writeHead(404).end(`{"code": "not_found", "detail": ""}`));
-  const problem = `{"code": "invalid", "detail": "", "field": "/version", "status": 422}`;
-  const newer = await proxy((request, response) => response.writeHead(422).end(problem));
   const wrong = await proxy((request, response) => response.end("<title>Login</title>"));
   const options = {patienceMs: Infinity};
-  for (const {url} of [old, newer])
-    await assert.rejects(connect(url, options).bob.state.copy("key"), /upgrade the hub/);
   await assert.rejects(connect(wrong.url, options).bob.state.copy("key"), {name: "NotTheHubError"});
   await assert.rejects(hub.swarm("missing").join("bob").state.copy("key"), {code: "unknown_swarm"});
 });

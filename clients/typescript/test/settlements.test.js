@@ -57,13 +57,8 @@ test("choices cannot settle followers", async fixture => {
   assert.deepEqual(await keptIds(fixture.swarm), ids);
 });
 
-test("an older hub refuses withFollowers, unless it is false", async fixture => {
-  const {swarm, connect, proxy} = fixture;
+test("withFollowers: false leaves the followers", async fixture => {
   const [first, ...followers] = await refuseEdits(fixture);
-  const problem = JSON.stringify({code: "invalid", detail: "there is no such field here", field: "/with_followers"});
-  const {url} = await proxy(({text}, response) => text.includes("followers") && response.writeHead(422).end(problem));
-  const {state} = connect(url).bob;
-  await assert.rejects(state.settle(first, {discard: true, withFollowers: true}), /with_followers/);
-  await state.settle(first, {discard: true, withFollowers: false});
-  assert.deepEqual(await keptIds(swarm), followers);
+  await fixture.bob.state.settle(first, {discard: true, withFollowers: false});
+  assert.deepEqual(await keptIds(fixture.swarm), followers);
 });

@@ -78,22 +78,6 @@ test("an explicit task is checked, and its cancellation shows", async ({alice}) 
   assert.equal((await alice.votes.get(proposal.id)).taskCancelled, true);
 });
 
-test("an older hub gets a question or a proposal without its task, but no named question", async context => {
-  const problem = {code: "invalid", field: "/task", detail: "/task: there is no such field here, only agent_id"};
-  const {url} = await context.proxy(({text}, response) => {
-    return text.includes(`"task":`) && response.writeHead(422).end(JSON.stringify(problem));
-  });
-  const {alice} = context.connect(url);
-  await alice.register();
-  await alice.tasks.add(1);
-  const {completed} = await alice.work(async () => {
-    await alice.questions.ask("Plain?", {idempotencyKey: "plain"});
-    await alice.votes.propose("Plain");
-    await assert.rejects(alice.questions.ask("Named?", {name: "once"}), {code: "invalid"});
-  }, ONCE);
-  assert.deepEqual([completed, (await collect(alice.questions.list())).length], [1, 1]);
-});
-
 test("only the committed run of a worker's transaction asks", async ({swarm, alice, bob}) => {
   await bob.state.merge("order", {amount: 1});
   const {id} = await alice.tasks.add("refund");

@@ -94,29 +94,6 @@ for (const earlierReads of [0, 9]) {
   });
 }
 
-for (const [status, code] of [[404, "not_found"], [405, "method_not_allowed"]]) {
-  test(`after a hub's ${status}, a client reads one key at a time`, async ({alice, connect, proxy}) => {
-    await store(alice, {a: 1, b: 2});
-    const problem = JSON.stringify({code, detail: "no such route"});
-    const {url, requests} =
-        await proxy((request, response) => readsMany(request) && response.writeHead(status).end(problem));
-    const client = connect(url);
-    for (const {state} of [client.alice, client.bob]) {
-      assert.deepEqual(await state.transact(tx => tx.readMany(["a", "b"])), [1, 2]);
-    }
-    assert.deepEqual(readsIn(requests), [["a", "b"], "a", "b", "a", "b"]);
-  });
-}
-
-test("an unknown swarm does not count as an older hub", async ({connect, proxy}) => {
-  const {url, requests} = await proxy();
-  const {hub, bob} = connect(url);
-  const read = tx => tx.readMany(["a", "b"]);
-  await assert.rejects(hub.swarm("missing").join("bob").state.transact(read), {code: "unknown_swarm"});
-  await bob.state.transact(read);
-  assert.deepEqual(requests.map(readsMany), [true, true]);
-});
-
 test("a response without parts is an error", async ({connect, proxy}) => {
   const {url} = await proxy((_, response) => response.end(`{"parts": []}`));
   await assert.rejects(connect(url).bob.state.transact(tx => tx.readMany(["a", "b"])), /returned 0 parts/);

@@ -200,13 +200,9 @@ test("a commit waits for calls that were not awaited, and keeps floats and field
   assert.deepEqual(await valuesOf(exact, "from", "to"), expected);
 });
 
-test("a read is retried like a GET, and an older hub gives a clear error", async ({connect, proxy}) => {
-  const problem = JSON.stringify({code: "not_found", detail: "no such route"});
-  const {url, requests} = await proxy((request, response) => {
-    return request.url.includes("/lost/") ? response.destroy() : response.writeHead(404).end(problem);
-  });
+test("a read is retried like a GET", async ({connect, proxy}) => {
+  const {url, requests} = await proxy((_, response) => response.destroy());
   const {state} = connect(url, {patienceMs: 0}).bob;
-  await assert.rejects(state.transact(tx => tx.read("key")), /does not support transactions; upgrade it/);
   await assert.rejects(state.transact(tx => tx.read("lost")), {name: "UnreachableError", mayHaveApplied: false});
   assert(requests.every(request => !request.headers["idempotency-key"]));
 });

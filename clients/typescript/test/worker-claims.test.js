@@ -123,15 +123,6 @@ for (const ending of ["a shutdown", "close"]) {
   }
 }
 
-test("a worker stops sending claims to an older hub", async ({swarm, alice, connect, proxy, warnings}) => {
-  await add(alice, 12);
-  const problem = JSON.stringify({code: "invalid", detail: "there is no such field here", field: "/claim"});
-  const {url, requests} = await proxy((request, response) => hasClaim(request) && response.writeHead(422).end(problem));
-  await connect(url).bob.work(() => 1, {concurrency: 3, stopWhenIdle: true});
-  assert.deepEqual([requests.filter(hasClaim).length, warnings], [1, []]);
-  assert.deepEqual(await statesOf(swarm), Array(12).fill("completed 1"));
-});
-
 test("a completion's claim keeps tasks with the same files apart", async ({alice, bob}) => {
   const files = ["shared.txt"];
   await alice.tasks.addPlan([{payload: "first", files}, {payload: "a"}, {payload: "second", files}, {payload: "b"}]);

@@ -38,16 +38,6 @@ test("a worker respects its concurrency, and batches claims and completions", as
   assert(requests.every(request => !request.text.includes("wait_ms")));
 });
 
-test("a worker completes tasks one at a time at a hub without batches", async ({alice, connect, proxy}) => {
-  await add(alice, range(12));
-  const problem = JSON.stringify({code: "method_not_allowed", detail: "no POST"});
-  const {url, bodies} = await proxy(({url}, response) => {
-    return url.endsWith("/tasks/complete") && response.writeHead(405).end(problem);
-  });
-  assert.equal((await connect(url).bob.work(() => 1, {concurrency: 4, stopWhenIdle: true})).completed, 12);
-  assert.equal(bodies("/tasks/complete").length, 1);
-});
-
 test("large results are split over several requests", async ({alice, connect, proxy}) => {
   await add(alice, range(12));
   const {url, requests} = await proxy();

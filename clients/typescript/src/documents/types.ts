@@ -68,7 +68,7 @@ export interface UpdateOptions extends ReadOptions, Pick<DocumentOptions, "lease
 interface FollowerOptions {
   /**
    * Also settles the later kept edits of the same copy that the hub refused because of this edit, all atomically. If a
-   * new conflict appears, nothing is applied: settle the error's `conflictId` next. Needs a hub of 0.8.0 or later.
+   * new conflict appears, nothing is applied: settle the error's `conflictId` next.
    */
   withFollowers?: boolean;
 }

@@ -1,10 +1,9 @@
-// Reads parts of keys in one request, through the best route that the hub has.
+// Reads parts of keys in one request.
 
 import type {Api} from "../api.js";
-import {hasCode, MoaiFlowError} from "../errors.js";
+import {MoaiFlowError} from "../errors.js";
 import type {Check} from "../generated/requests.js";
 import type {Result} from "../route-types.js";
-import type {Transport} from "../transport/transport.js";
 import {Path, pointerOf} from "./paths.js";
 
 // The hub's limit for one request.
@@ -17,9 +16,6 @@ export interface Part {
 
 export type PartReading = Result<"POST ~/state/{state_key}/read">;
 
-/** The clients whose hub reads only one key per request. */
-const readsSingly = new WeakSet<Transport>();
-
 /**
  * Returns the readings of the first parts, at least one, from a snapshot in which the checks hold. The hub leaves out
  * the later parts if the values are large.
@@ -29,25 +25,11 @@ export async function requestParts(
   const asked = parts.slice(0, MAX_PARTS).map(({key, path}) => ({stateKey: key, path: pointerOf(path) || undefined}));
   const conditions = {checks: checks.length > 0 ? checks : undefined};
   const delivery = {signal, exactFloats: true, isRead: true};
-  if (asked.length > 1 && !readsSingly.has(api.transport)) {
-    try {
-      const {parts: readings} = await api.call("POST ~/read", {body: {...conditions, parts: asked}}, delivery);
-      if (readings.length > 0 && readings.length <= asked.length) return readings;
-      throw new MoaiFlowError(`the hub returned ${readings.length} parts for a read of ${asked.length} parts`);
-    } catch (error) {
-      if (!isUnknownRoute(error)) throw error;
-      readsSingly.add(api.transport);
-    }
+  if (asked.length > 1) {
+    const {parts: readings} = await api.call("POST ~/read", {body: {...conditions, parts: asked}}, delivery);
+    if (readings.length > 0 && readings.length <= asked.length) return readings;
+    throw new MoaiFlowError(`the hub returned ${readings.length} parts for a read of ${asked.length} parts`);
   }
   const {stateKey = "", path} = asked[0] ?? {};
-  try {
-    return [await api.call("POST ~/state/{state_key}/read", {path: {stateKey}, body: {path, ...conditions}}, delivery)];
-  } catch (cause) {
-    if (!isUnknownRoute(cause)) throw cause;
-    throw new MoaiFlowError("the hub does not support transactions; upgrade it to a release after 0.6.0", {cause});
-  }
-}
-
-function isUnknownRoute(error: unknown): boolean {
-  return hasCode(error, "not_found", "method_not_allowed");
+  return [await api.call("POST ~/state/{state_key}/read", {path: {stateKey}, body: {path, ...conditions}}, delivery)];
 }

@@ -31,11 +31,6 @@ export async function runTransaction<Result, Committed>(
   }
 }
 
-/** A request omits an empty list, so that an older hub does not see a field that it would refuse. */
-export function unlessEmpty<T>(items: readonly T[]): readonly T[]|undefined {
-  return items.length > 0 ? items : undefined;
-}
-
 async function attemptOnce<Result, Committed>(
     api: Api, purpose: Purpose, change: TransactionFunction<Result, HubTransaction>, signal: AbortSignal|undefined,
     commit: Commit<Result, Committed>): Promise<Outcome<Committed>> {

@@ -63,7 +63,7 @@ export interface Transaction {
 export interface HubTransaction extends Transaction {
   /**
    * Returns what `read` would return for each key, in order. `path` applies to every key. One request fetches up to 100
-   * keys, and later calls for those parts need no request. At a hub of 0.7.0, each key takes its own request.
+   * keys, and later calls for those parts need no request.
    */
   readMany<T = Json>(keys: readonly string[], options?: PartOptions): Promise<Array<Frozen<T>|undefined>>;
   /**

@@ -29,6 +29,10 @@ export class Exchange {
     this.cleanups.push(onAbort(attempt.signal, () => this.abort()));
   }
 
+  get signal(): AbortSignal {
+    return this.attempt.signal;
+  }
+
   /** Waits for the status and the headers. */
   response(timeoutMs: number): Promise<HttpResponse> {
     return this.watch(this.call.response, timeoutMs);

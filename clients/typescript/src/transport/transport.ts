@@ -10,6 +10,7 @@ import {defaultEndpoints, Endpoint, parseEndpoints} from "./endpoint.js";
 import {Exchange} from "./exchange.js";
 import {Fault} from "./fault.js";
 import {FolderHub, openFolder} from "./folder.js";
+import {explainRefusal, isNotUnderstood} from "./hub-version.js";
 import {Positions} from "./positions.js";
 import {interpret} from "./response.js";
 import {Tokens} from "./tokens.js";
@@ -184,9 +185,12 @@ export class Transport {
   async result(exchange: Exchange, response: HttpResponse, request: Request): Promise<JsonObject> {
     const text = await exchange.text(response, request.timeoutMs ?? this.timeoutMs);
     const {marker, exactFloats = this.exactFloats} = request;
+    const {endpoint, signal} = exchange;
+    const description = describe(endpoint, request);
     try {
-      return interpret(response, text, {request: describe(exchange.endpoint, request), marker, exactFloats});
+      return interpret(response, text, {request: description, marker, exactFloats});
     } catch (error) {
+      if (isNotUnderstood(error)) throw await abortable(explainRefusal(error, endpoint, description), signal);
       const isStranger = hasCode(error, "misdirected") || (error instanceof Fault && error.isPermanent);
       if (!this.folderHub || !isStranger) throw error;
       throw new Fault(new Error("another server has taken the hub's port"), {hadNoEffect: true});

@@ -77,7 +77,7 @@ export function findSplices(before: string, after: string): Splices {
   return compareTexts(before, after, false);
 }
 
-/** Narrows a replacement, which can be a whole word, or an older client's whole rewrite, to what it changes. */
+/** Narrows a replacement, which can be a whole word or a whole rewrite, to what it changes. */
 export function refine(text: string, whole: Splice): Splices {
   return findSplices(text.slice(whole.start, whole.end), whole.text).map(splice => shifted(splice, whole.start));
 }

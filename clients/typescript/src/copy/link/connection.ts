@@ -1,7 +1,7 @@
 import {onAbort} from "../../abort.js";
 import type {Api} from "../../api.js";
 import type {RowsUpdate} from "../../collection/messages.js";
-import {errorFor, hasCode, HubError, MoaiFlowError} from "../../errors.js";
+import {errorFor, HubError} from "../../errors.js";
 import type {Endpoint} from "../../transport/endpoint.js";
 import type {ServerEvent} from "../../transport/events.js";
 import {Fault} from "../../transport/fault.js";
@@ -109,11 +109,6 @@ export class Connection {
   }
 
   private explainFailedStart(error: unknown): unknown {
-    // A hub of 0.5.0 has the route, but not its parameter.
-    if (hasCode(error, "not_found") || (error instanceof HubError && error.problem.field === "/version")) {
-      const message = `the hub at ${this.endpoint.url} is too old for this client's copies; upgrade the hub`;
-      return new MoaiFlowError(message, {cause: error});
-    }
     const {advice} = this.probe;
     const hadNoResponse = error instanceof Fault && !error.isPermanent && !(error.error instanceof HubError);
     return advice && hadNoResponse ? new Fault(error.error, {advice}) : error;

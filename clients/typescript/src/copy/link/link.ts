@@ -127,8 +127,8 @@ export class CopyLink {
       if (opening && !session.outbox.isOpen && session.state.pending.length > 0) {
         connection?.endForAllTabs(new Handover("a copy has closed before it had opened"));
       }
-      // A backup may still have edits of this ID, so it is never closed. A hub up to 0.6.0 cannot suspend it, and would
-      // keep it open for as long as the stream lasts.
+      // A backup may still have edits of this ID, so it is never closed. Unless the hub suspends it, it stays
+      // open for as long as the stream lasts.
       const isGone = !opening || await this.departures.add({agentId, suspendOn: stream}, id, opening);
       if (!isGone) connection?.endForAllTabs(new Handover("the hub has not suspended a copy"));
       return;

@@ -1,7 +1,7 @@
 import {after, onAbort, Scope} from "../../abort.js";
 import type {Api} from "../../api.js";
 import type {CollectionSession} from "../../collection/session.js";
-import {hasCode, HubError, isTokenProblem, mayRecover, MoaiFlowError, NotTheHubError} from "../../errors.js";
+import {hasCode, HubError, isTokenProblem, mayRecover, NotTheHubError} from "../../errors.js";
 import type {Problem} from "../../generated/responses.js";
 import type {Routes} from "../../generated/routes.js";
 import {Backoff} from "../../transport/backoff.js";
@@ -188,8 +188,7 @@ export class RequestLoop {
     } catch (error) {
       if (isTransient(error) || this.running.signal.aborted) throw error;
       this.openings.delete(collection);
-      const message = `the hub at ${this.endpoint.url} is too old for collections; upgrade the hub`;
-      return collection.stop(hasCode(error, "not_found") ? new MoaiFlowError(message, {cause: error}) : error);
+      return collection.stop(error);
     }
     this.unopenedCollections.delete(collection);
     this.expectOpenings([id]);

@@ -1,9 +1,7 @@
 import {after, onAbort} from "../../abort.js";
 import type {Api} from "../../api.js";
-import {HubError, NotTheHubError} from "../../errors.js";
 import {isNode} from "../../platform/node-modules.js";
 import type {Endpoint} from "../../transport/endpoint.js";
-import {Fault} from "../../transport/fault.js";
 import {fromWire} from "../../wire.js";
 import {Handover} from "./reconnect.js";
 
@@ -29,7 +27,7 @@ interface Admission {
  * must leave by itself once its own token has expired or was refused. See "Tabs" in docs/internals/CopyProtocol.md.
  */
 export class TabMembership {
-  /** It is undefined in Node, and with a hub up to 0.7.0. Only clients with the same token share a stream then. */
+  /** It is undefined in Node, which has no tabs. */
   private admission: Admission|undefined;
   private firstToken = "";
   private cancelTimers: (() => void)|undefined;
@@ -45,7 +43,7 @@ export class TabMembership {
     const {signal} = this.running;
     await this.api.transport.tokens.authorize(signal, BACKGROUND, async token => {
       this.firstToken = token;
-      if (!isNode()) this.admission = await this.ask(token).catch(unlessOlderHub);
+      if (!isNode()) this.admission = await this.ask(token);
     });
     signal.throwIfAborted();
     return this.admission?.channel ?? this.firstToken;
@@ -116,11 +114,4 @@ function remainingMs({expiry}: Admission): number {
 
 function expired(): Handover {
   return new Handover("the token has expired");
-}
-
-/** A proxy can also lack the route. If the swarm is what is missing, the stream's request reports that. */
-function unlessOlderHub(failure: unknown): undefined {
-  const error = failure instanceof Fault ? failure.error : failure;
-  if ((error instanceof HubError || error instanceof NotTheHubError) && error.status === 404) return undefined;
-  throw failure;
 }

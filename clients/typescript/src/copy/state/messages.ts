@@ -30,7 +30,6 @@ export interface Rejection {
 export interface PolicyMessage {
   valueBytes: number;
   texts: Array<{path: string, typed: boolean}>;
-  editRules?: boolean;
 }
 
 export type EditRules = Record<string, "text">;

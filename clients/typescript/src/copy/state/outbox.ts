@@ -132,7 +132,7 @@ export class Outbox {
         from: from.length > 0 ? from : undefined,
         followsRejected: edit.followsRejected || undefined,
         overwrites: state.kind !== "document" || undefined,
-        rules: state.policy.message.editRules ? edit.rules : undefined,
+        rules: edit.rules,
       };
     }
   }
