@@ -111,10 +111,8 @@ declare module "node:net" {
     close(): void;
   }
   interface Socket {
-    on(event: "connect"|"error", listener: (error?: Error) => void): void;
     destroy(): void;
   }
-  export function connect(options: {path: string}): Socket;
   export function createServer(onConnection: (socket: Socket) => void): Server;
 }
 

@@ -2,10 +2,8 @@
 
 import assert from "node:assert/strict";
 import {spawn, spawnSync} from "node:child_process";
-import {createHash} from "node:crypto";
 import {once} from "node:events";
 import {realpathSync} from "node:fs";
-import {createServer} from "node:net";
 import {createInterface} from "node:readline";
 import {test} from "node:test";
 
@@ -15,15 +13,6 @@ import {newFolder} from "./support/fixtures.js";
 const UNSHARE = ["--map-root-user", "--mount"];
 const skip = process.platform !== "linux" && "only Linux locks with sockets";
 const skipVolumes = skip || spawnSync("unshare", [...UNSHARE, "true"]).status !== 0 && "there are no mount namespaces";
-
-/** Takes the lock as 0.7.0 does. */
-async function lockAsReleased(t, folder) {
-  const server = createServer(socket => socket.destroy());
-  t.after(() => server.close());
-  const path = `\0moaiflow-store-${createHash("sha256").update(folder).digest("hex")}`.padEnd(108, "-");
-  await once(server.listen({path, exclusive: true}), "listening");
-  return server;
-}
 
 /** Returns whether a process that has `volume` at `path` gets the lock. It then blocks until the test ends. */
 async function lockOnVolume(t, volume, path) {
@@ -41,15 +30,12 @@ async function lockOnVolume(t, volume, path) {
   return JSON.parse((await once(createInterface(child.stdout), "line"))[0]);
 }
 
-test("a folder's lock and that of 0.7.0 exclude each other", {skip}, async t => {
+test("a folder has one lock at a time", {skip}, async () => {
   const folder = realpathSync(newFolder());
-  const released = await lockAsReleased(t, folder);
-  assert.equal(await lockFolder(folder), undefined);
-  released.close();
   const unlock = await lockFolder(folder);
-  await assert.rejects(lockAsReleased(t, folder), {code: "EADDRINUSE"});
+  assert.equal(await lockFolder(folder), undefined);
   await unlock();
-  await lockAsReleased(t, folder);
+  await (await lockFolder(folder))();
 });
 
 test("a lock belongs to a volume, whatever its path", {skip: skipVolumes, timeout: 120_000}, async t => {
