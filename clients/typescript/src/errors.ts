@@ -7,8 +7,6 @@ const CONCLUSIVE_STATUSES = [409, 412, 422];
 
 const inconclusive = new WeakSet<HubError>();
 const tokenProblems = new WeakSet<Error>();
-/** For an error that belongs to two classes, an instance of the second. */
-const secondInstances = new WeakMap<object, MoaiFlowError>();
 
 /** The base class of the client's errors. An aborted call rejects with its signal's `reason` instead. */
 export class MoaiFlowError extends Error {
@@ -17,11 +15,6 @@ export class MoaiFlowError extends Error {
   /** The message is made safe to print, because it can contain text from other agents. */
   constructor(message?: string, options?: ErrorOptions) {
     super(message && printable(message), options);
-  }
-
-  /** @internal */
-  static[Symbol.hasInstance](value: unknown): boolean {
-    return this.prototype.isPrototypeOf(secondInstances.get(value as object) ?? value as object);
   }
 }
 
@@ -114,17 +107,6 @@ export class EditRejectedError extends MoaiFlowError {
       readonly conflicts: readonly DocumentConflict[] = [], readonly violations: readonly Violation[] = []) {
     super(`the hub rejected an edit of "${key}" with ${code}: ${detail}`);
   }
-}
-
-/**
- * The error for an edit that the hub would reject for its size. It is a `RangeError` and an `EditRejectedError`.
- * @internal
- */
-export function editTooLarge(key: string, detail: string): RangeError {
-  const rejection = new EditRejectedError(key, "value_too_large", detail, []);
-  const error = Object.assign(new RangeError(detail), rejection, {name: "RangeError"});
-  secondInstances.set(error, rejection);
-  return error;
 }
 
 export type StoreErrorCode = "damaged"|"io_error"|"locked"|"newer_version"|"other_copy";

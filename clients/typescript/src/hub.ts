@@ -4,12 +4,11 @@ import {mergeVersions} from "./documents/writes.js";
 import {hasCode, unlessMissing} from "./errors.js";
 import type {SwarmSettings} from "./generated/requests.js";
 import type {Agent, AgentEvent, MergeOutcome, SwarmStatus, TrimReport} from "./generated/responses.js";
-import type {Ignorable} from "./ignorable.js";
 import type {Json} from "./json.js";
 import {LockReader} from "./locks.js";
 import {Member} from "./member.js";
 import {MemoryReader} from "./memory.js";
-import {checkDuration, ConnectOptions, DEFAULT_TIMEOUT_MS, ReadOptions, WriteOptions} from "./options.js";
+import {checkDuration, DEFAULT_TIMEOUT_MS, HubOptions, ReadOptions, WriteOptions} from "./options.js";
 import {KeyPolicy, setPolicy, SetPolicyOptions} from "./policies.js";
 import {QuestionReader} from "./questions.js";
 import {detectConflicts, Resolution, resolve, StateVersion, Strategy} from "./resolution.js";
@@ -49,7 +48,7 @@ export class Hub {
    * @param url The hub's address, which may have a path. For failover, pass an array or a comma-separated list.
    *     The default is the environment variable `MOAI_FLOW_HUB`, or else `http://127.0.0.1:8420`.
    */
-  constructor(url?: string|readonly string[], options: ConnectOptions = {}) {
+  constructor(url?: string|readonly string[], options: HubOptions = {}) {
     this.transport = new Transport(url, options);
   }
 
@@ -57,7 +56,7 @@ export class Hub {
    * Connects to the hub of a data folder, and starts one whenever none is running. Such a hub exits after ten idle
    * minutes. The binary is the environment variable `MOAI_FLOW`, or else `moai-flow` on the PATH.
    */
-  static async open(folder: string, options: ConnectOptions&ReadOptions = {}): Promise<Hub> {
+  static async open(folder: string, options: HubOptions&ReadOptions = {}): Promise<Hub> {
     const {signal, timeoutMs = DEFAULT_TIMEOUT_MS} = options;
     const target = targetFor(folder);
     const {token} = await new Tokens(options.token, timeoutMs).get(signal).catch((fault: Fault) => {
@@ -109,9 +108,6 @@ export class Hub {
   }
 
   /** Deletes a swarm with all its history, and reports its stored tokens. */
-  deleteSwarm<Expected = unknown>(name: string, options?: DeleteSwarmOptions):
-      Promise<Ignorable<SwarmDeletion, Expected>>;
-  deleteSwarm(name: string, options?: DeleteSwarmOptions): Promise<SwarmDeletion>;
   async deleteSwarm(name: string, {revokeTokens, ...call}: DeleteSwarmOptions = {}): Promise<SwarmDeletion> {
     let wasRetried = false;
     const query = {revokeTokens};
@@ -188,8 +184,6 @@ export class Swarm {
    * pattern. Returns what the replaced policy had and this one lacks, such as a merge rule that a newer program has
    * added, and passes that to `onWarning`. Stored documents that do not fit go to `onMisfits`.
    */
-  setPolicy<Expected = unknown>(policy: KeyPolicy, options?: SetPolicyOptions): Promise<Ignorable<string[], Expected>>;
-  setPolicy(policy: KeyPolicy, options?: SetPolicyOptions): Promise<string[]>;
   setPolicy(policy: KeyPolicy, options: SetPolicyOptions = {}): Promise<string[]> {
     return setPolicy(this.api, policy, options);
   }

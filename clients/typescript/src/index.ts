@@ -24,7 +24,7 @@ export * from "./locks.js";
 export * from "./member.js";
 export * from "./memory.js";
 export * from "./messages.js";
-export {ConnectOptions, HubOptions, ReadOptions, TokenFunction, WaitOptions, WriteOptions} from "./options.js";
+export {HubOptions, ReadOptions, TokenFunction, WaitOptions, WriteOptions} from "./options.js";
 export {KeyPolicy, MisfitReport, SetPolicyOptions} from "./policies.js";
 export * from "./questions.js";
 export {CrdtType, Resolution, StateVersion, Strategy} from "./resolution.js";

@@ -15,7 +15,7 @@ export interface Job<Payload = Json> extends ClaimedTask<Payload> {
 
 /**
  * Returns the task's result, or throws to fail the attempt. To finish with a transaction, return its function, as in
- * `return async (tx: HubTransaction) => {…}`. Only that function repeats after a conflict, and it returns the result.
+ * `return async (tx: Transaction) => {…}`. Only that function repeats after a conflict, and it returns the result.
  */
 export type Handler<Payload = Json> = (job: Job<Payload>) => unknown;
 

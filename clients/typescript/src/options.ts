@@ -5,8 +5,11 @@
 export type TokenFunction = () => string|PromiseLike<string>;
 
 export interface HubOptions {
-  /** The token, if the hub requires one. */
-  token?: string;
+  /**
+   * The token, if the hub requires one. The client calls a function when it first needs a token, and again whenever the
+   * hub refuses that token.
+   */
+  token?: string|TokenFunction;
   /** How long a hub may be silent, on top of the time that it was asked to wait. The default is 30 s. */
   timeoutMs?: number;
   /** How long a request is retried, from its first failure. The default is 30 s. */
@@ -25,12 +28,6 @@ export interface HubOptions {
   warnBeforeUnload?: boolean;
   /** Receives problems that no call can report, such as a stream that reconnects. The default is `console.warn`. */
   onWarning?: (message: string) => void;
-}
-
-/** The options of a `Hub`, whose token may also be a function. */
-export interface ConnectOptions extends Omit<HubOptions, "token"> {
-  /** The client calls a function when it first needs a token, and again whenever the hub refuses that token. */
-  token?: string|TokenFunction;
 }
 
 export interface ReadOptions {

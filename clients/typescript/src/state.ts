@@ -20,7 +20,7 @@ import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
 import {removalsOf, restoreOperations} from "./plain-writes.js";
 import type {Fields, Result} from "./route-types.js";
 import {runTransaction} from "./transactions/transact.js";
-import type {HubTransaction, PreparedChange, PrepareOptions} from "./transactions/types.js";
+import type {PreparedChange, PrepareOptions} from "./transactions/types.js";
 import type {TransactionFunction, TransactOptions} from "./transactions/types.js";
 import {fromWire} from "./wire.js";
 
@@ -361,7 +361,7 @@ export class State extends StateReader {
    * Runs `change` over several keys, and commits its writes atomically and once. If another agent has changed a part
    * that it opened, it runs again. Returns its result. If it throws, nothing is written.
    */
-  transact<T>(change: TransactionFunction<T, HubTransaction>, options: TransactOptions = {}): Promise<T> {
+  transact<T>(change: TransactionFunction<T>, options: TransactOptions = {}): Promise<T> {
     const {lease, signal} = options;
     return runTransaction(this.api, "writes", change, options, async ({writes, checks, result}) => {
       if (writes.length > 0) await this.batch(writes, {checks, lease, signal});
@@ -370,7 +370,7 @@ export class State extends StateReader {
   }
 
   /** Runs `change` like `transact`, but commits nothing. Put the returned change to a vote or to a person. */
-  prepare<T>(change: TransactionFunction<T, HubTransaction>, options: PrepareOptions = {}): Promise<PreparedChange<T>> {
+  prepare<T>(change: TransactionFunction<T>, options: PrepareOptions = {}): Promise<PreparedChange<T>> {
     return runTransaction(this.api, "writes", change, options, async prepared => prepared);
   }
 

@@ -12,7 +12,7 @@ import type {QuestionOptions} from "./questions.js";
 import type {Fields, Result} from "./route-types.js";
 import {currentTraceContext} from "./tracing.js";
 import {runTransaction} from "./transactions/transact.js";
-import type {CompleteWithOptions, HubTransaction, TransactionFunction} from "./transactions/types.js";
+import type {CompleteWithOptions, TransactionFunction} from "./transactions/types.js";
 
 /** A task's id, its number, its name, or "PLAN/NAME". */
 export type TaskReference = string|number;
@@ -184,8 +184,7 @@ export class Tasks extends TaskReader {
    * Runs `change` like `state.transact`, and commits its writes with the task's completion. Its return value becomes
    * the task's result, and is returned. In a worker, the handler can return `change` instead.
    */
-  completeWith<T>(token: string, change: TransactionFunction<T, HubTransaction>, options: CompleteWithOptions = {}):
-      Promise<T> {
+  completeWith<T>(token: string, change: TransactionFunction<T>, options: CompleteWithOptions = {}): Promise<T> {
     const {messages, signal} = options;
     return runTransaction(this.api, "completion", change, options, async ({writes, checks, result}, ask) => {
       await this.complete(token, {result, writes, checks, messages, ask, signal});

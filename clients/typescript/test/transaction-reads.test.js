@@ -8,7 +8,6 @@ import {range, realHub, test} from "./support/fixtures.js";
 
 const store = (member, values) =>
     member.state.batch(Object.entries(values).map(([stateKey, merge]) => ({stateKey, merge})));
-const readsMany = request => /swarms\/[^/]+\/read$/.test(request.url);
 const keysOf = request => JSON.parse(request.text).parts?.map(part => part.state_key) ?? request.url.split("/").at(-2);
 /** A list for each read of several keys, and a string for each read of one key. */
 const readsIn = requests => requests.filter(each => each.url.endsWith("/read")).map(keysOf);

@@ -1,6 +1,5 @@
 import {abortable} from "../abort.js";
 import type {Api} from "../api.js";
-import type {Ignorable} from "../ignorable.js";
 import type {Json} from "../json.js";
 import type {ReadOptions} from "../options.js";
 import type {BindOptions, TextField} from "./binding/field.js";
@@ -185,9 +184,6 @@ export class SynchronizedCopy<Value = Json> extends ReadOnlyCopy<Value> {
    * Calls `change` with a draft, and sends the difference in the background. `value` shows the edit at once. If
    * `change` throws or the draft is invalid, nothing changes.
    */
-  edit<Result, Expected = unknown>(change: (draft: Draft<Value>) => NotAPromise<Result>):
-      Ignorable<EditHandle, Expected>;
-  edit<Result>(change: (draft: Draft<Value>) => NotAPromise<Result>): EditHandle;
   edit<Result>(change: (draft: Draft<Value>) => NotAPromise<Result>): EditHandle {
     const {session} = this;
     const {state} = session;

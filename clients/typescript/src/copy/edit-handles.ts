@@ -20,23 +20,11 @@ export interface EditHandle {
 /** Waits for a promise, and rejects if the copy stops or makes no progress. */
 type Waiting = (decided: Promise<void>, signal: AbortSignal|undefined) => Promise<void>;
 
-/**
- * A handle is a function that returns itself. React calls the result of `useEffect(() => copy.edit(…))` as a cleanup,
- * and the argument of `setState(copy.edit(…))` as an updater.
- */
-class Callable {
-  constructor() {
-    const self = () => self;
-    return Object.setPrototypeOf(self, new.target.prototype);
-  }
-}
-Object.setPrototypeOf(Callable.prototype, Function.prototype);
-
 export function isEditHandle(value: unknown): boolean {
   return value instanceof Handle;
 }
 
-class Handle extends Callable implements EditHandle {
+class Handle implements EditHandle {
   status: EditStatus = "pending";
   rejection: EditRejectedError|undefined;
   readonly #waiting: Waiting;
@@ -44,12 +32,7 @@ class Handle extends Callable implements EditHandle {
   #resolve: (() => void)|undefined;
 
   constructor(waiting: Waiting) {
-    super();
     this.#waiting = waiting;
-  }
-
-  toJSON(): object {
-    return {status: this.status, rejection: this.rejection};
   }
 
   async wait({signal}: ReadOptions = {}): Promise<void> {

@@ -13,13 +13,13 @@ import {ConsistentReads} from "./consistent-reads.js";
 import {describePart, Fetched, KeyDraft} from "./key-draft.js";
 import type {Path} from "./paths.js";
 import type {DraftOptions, IncrementOptions, PartOptions, PreparedChange} from "./types.js";
-import type {HubTransaction, TransactionFunction} from "./types.js";
+import type {Transaction, TransactionFunction} from "./types.js";
 
 /** What a transaction's commit is. Only a task's completion can ask a question. */
 export type Purpose = "writes"|"completion";
 
 /** One call of a transaction's function. */
-export class TransactionRun implements HubTransaction {
+export class TransactionRun implements Transaction {
   question: Completion["ask"];
   private readonly drafts = new Map<string, KeyDraft>();
   /** What `edit` has returned, by key and path. */
@@ -41,7 +41,7 @@ export class TransactionRun implements HubTransaction {
   }
 
   /** Calls the function, waits for the calls that it has not awaited, and returns what it has changed. */
-  prepare<Result>(change: TransactionFunction<Result, HubTransaction>): Promise<PreparedChange<Result>> {
+  prepare<Result>(change: TransactionFunction<Result>): Promise<PreparedChange<Result>> {
     return this.calls.run(() => change(this), result => {
       const writes = [...this.drafts.values()].flatMap(draft => draft.write() ?? []);
       return {writes, checks: this.checks, result};

@@ -6,7 +6,7 @@ import {extendMessage, hasCode, HubError, mayHaveApplied} from "../errors.js";
 import type {Completion} from "../generated/requests.js";
 import type {WriteOptions} from "../options.js";
 import {Purpose, TransactionRun} from "./run.js";
-import type {HubTransaction, PreparedChange, PrepareOptions, TransactionFunction} from "./types.js";
+import type {PreparedChange, PrepareOptions, TransactionFunction} from "./types.js";
 
 type Outcome<T> = {
   committed: T
@@ -16,7 +16,7 @@ type Outcome<T> = {
 type Commit<Result, Committed> = (prepared: PreparedChange<Result>, ask: Completion["ask"]) => Promise<Committed>;
 
 export async function runTransaction<Result, Committed>(
-    api: Api, purpose: Purpose, change: TransactionFunction<Result, HubTransaction>, options: PrepareOptions,
+    api: Api, purpose: Purpose, change: TransactionFunction<Result>, options: PrepareOptions,
     commit: Commit<Result, Committed>): Promise<Committed> {
   if (typeof change !== "function") throw new TypeError("a transaction needs a function, such as async tx => { ... }");
   if ((options as WriteOptions).idempotencyKey !== undefined) {
@@ -32,7 +32,7 @@ export async function runTransaction<Result, Committed>(
 }
 
 async function attemptOnce<Result, Committed>(
-    api: Api, purpose: Purpose, change: TransactionFunction<Result, HubTransaction>, signal: AbortSignal|undefined,
+    api: Api, purpose: Purpose, change: TransactionFunction<Result>, signal: AbortSignal|undefined,
     commit: Commit<Result, Committed>): Promise<Outcome<Committed>> {
   const scope = api.transport.scope(signal);
   const run = new TransactionRun(api, purpose, scope.signal);

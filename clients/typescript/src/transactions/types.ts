@@ -57,10 +57,6 @@ export interface Transaction {
   append(key: string, value: unknown, options?: PartOptions): Promise<void>;
   /** Adds to a number, or without a path to a counter. It checks nothing, unless you also open that part. */
   increment(key: string, options?: IncrementOptions): Promise<void>;
-}
-
-/** The transaction that your function gets. It is a separate type, so that your own `Transaction` needs fewer methods. */
-export interface HubTransaction extends Transaction {
   /**
    * Returns what `read` would return for each key, in order. `path` applies to every key. One request fetches up to 100
    * keys, and later calls for those parts need no request.
@@ -75,7 +71,7 @@ export interface HubTransaction extends Transaction {
 }
 
 /** It may run several times, so it must have no effects outside the transaction. */
-export type TransactionFunction<Result = unknown, Tx = Transaction> = (tx: Tx) => Result|PromiseLike<Result>;
+export type TransactionFunction<Result = unknown> = (tx: Transaction) => Result|PromiseLike<Result>;
 
 export interface PrepareOptions extends ReadOptions {
   /** The most calls of your function. The default is 100, which allows for about 25 s of pauses. */

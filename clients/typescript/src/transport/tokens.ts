@@ -1,6 +1,6 @@
 import {abortable, after, Liveness, Scope} from "../abort.js";
 import {HubError, noteTokenProblem} from "../errors.js";
-import type {ConnectOptions, TokenFunction} from "../options.js";
+import type {HubOptions, TokenFunction} from "../options.js";
 import {Fault} from "./fault.js";
 
 /** One result of the token function. Requests that share it also share its renewal. */
@@ -23,7 +23,7 @@ export class Tokens {
   private call: {result: Promise<Grant>, deadline: number}|undefined;
 
   /** @param timeoutMs After this time, a call of the function counts as failed. */
-  constructor(token: ConnectOptions["token"], private readonly timeoutMs: number) {
+  constructor(token: HubOptions["token"], private readonly timeoutMs: number) {
     if (typeof token === "function") {
       this.provide = token;
     } else {

@@ -2,7 +2,7 @@ import {abortable, Liveness, Scope} from "../abort.js";
 import {Originals} from "../documents/originals.js";
 import {hasCode, HubError, MoaiFlowError, noteLostResponse} from "../errors.js";
 import type {JsonObject} from "../json.js";
-import {checkDuration, ConnectOptions, DEFAULT_TIMEOUT_MS, HubOptions} from "../options.js";
+import {checkDuration, DEFAULT_TIMEOUT_MS, HubOptions} from "../options.js";
 import type {HttpResponse} from "../platform/http.js";
 import {printable} from "../printable.js";
 import {Backoff} from "./backoff.js";
@@ -72,7 +72,7 @@ export class Transport {
   private readonly closers = new Set<() => Promise<void>>();
   private current: Endpoint;
 
-  constructor(urls: string|readonly string[]|undefined, options: ConnectOptions) {
+  constructor(urls: string|readonly string[]|undefined, options: HubOptions) {
     this.endpoints = urls === undefined ? defaultEndpoints() : parseEndpoints(urls);
     if (!this.endpoints[0]) throw new TypeError("the list of hubs is empty; pass at least one URL");
     this.current = this.endpoints[0];

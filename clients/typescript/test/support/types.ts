@@ -1,7 +1,7 @@
 // Compiled against the installed package, but never run. tsc fails if a line that expects an error has none.
 
 import {DocumentEdit, EditHandle, Hub, HubError, Job, Member, StateVersion, Swarm, TaskState} from "moaiflow";
-import {HubTransaction, PreparedChange} from "moaiflow";
+import {PreparedChange, Transaction} from "moaiflow";
 
 interface Page {
   url: string;
@@ -95,7 +95,7 @@ export async function useDocuments(member: Member, job: Job, edits: DocumentEdit
 }
 
 export async function useTransactions(member: Member, token: string): Promise<string[]> {
-  const visit = async (tx: HubTransaction) => {
+  const visit = async (tx: Transaction) => {
     const page = await tx.edit<Page>("page");
     const visits = await tx.edit("site", {path: "/visits", initial: 0});
     visits.value += page.value.url.length;
@@ -128,7 +128,7 @@ export async function useTransactions(member: Member, token: string): Promise<st
 export async function useApprovals(hub: Hub, member: Member, job: Job, isAsked: boolean): Promise<unknown[]> {
   await member.state.edit("stock", [{op: "increment", by: -1, min: 0n, max: "9.5"}]);
   await member.questions.ask("Refund?", {name: "refund", task: job.id, waitMs: 1000});
-  await member.work(() => async (tx: HubTransaction) => {
+  await member.work(() => async (tx: Transaction) => {
     await tx.increment("stock", {by: -1, min: 0});
     await tx.ask("Refund?", {choices: ["yes"], onAnswer: {yes: await member.state.prepare(() => {})}});
     // @ts-expect-error: the question belongs to the completed task
@@ -138,29 +138,18 @@ export async function useApprovals(hub: Hub, member: Member, job: Job, isAsked: 
   const {questions} = await member.tasks.prune(new Date(), {questions: true});
   // @ts-expect-error: the result may be a number
   (await member.tasks.prune(new Date(), {questions: isAsked})).questions;
-  const mock: Pick<Member["tasks"], "prune"> = {prune: async () => tasks};
-  const ignoring = (): Promise<void> => hub.deleteSwarm("acme");
-  return [questions, mock, ignoring, (await hub.deleteSwarm("acme", {revokeTokens: true})).revokedTokens?.length];
+  return [tasks, questions, (await hub.deleteSwarm("acme", {revokeTokens: true})).revokedTokens?.length];
 }
 
-declare function useEffect(effect: () => void|(() => void)): void;
-
-export async function useOrIgnoreResults(swarm: Swarm, member: Member, other: EditHandle): Promise<unknown[]> {
+export async function useResults(swarm: Swarm, member: Member, other: EditHandle): Promise<unknown[]> {
   const copy = await member.state.copy("pages", "counter");
-  useEffect(() => copy.edit(() => {}));
-  const ignoring = [
-    (): void => copy.edit(() => {}), async(): Promise<void> => copy.edit(() => {}),
-    (): Promise<void> => swarm.setPolicy({pattern: "a"})
-  ];
   const handles = [1, 2].map(() => copy.edit(() => {}));
   handles.push(other);
   await handles.pop()?.wait();
-  let dropped = await swarm.setPolicy({pattern: "a"});
-  dropped = dropped.filter(Boolean);
-  const mock: Pick<typeof copy, "edit">&Pick<Swarm, "setPolicy"> = {edit: () => other, setPolicy: async () => dropped};
+  const dropped: string[] = await swarm.setPolicy({pattern: "a"});
   // @ts-expect-error: a handle is not a promise
   const promise: Promise<void> = copy.edit(() => {});
-  return [ignoring, mock, promise];
+  return [dropped, promise];
 }
 
 export async function useCollections(swarm: Swarm, member: Member): Promise<unknown[]> {

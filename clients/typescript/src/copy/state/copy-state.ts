@@ -86,7 +86,7 @@ export class CopyState {
   private readonly rules: Rules;
   private readonly edits = new PendingEdits();
   private readonly drafts = new Set<OpenDraft>();
-  private readonly size: SizeGauge;
+  private readonly size = new SizeGauge();
   private readonly runEnd = new RunEnd();
   private readonly latestRun = new LatestRun();
   private readonly appendEnds = new AppendEnds();
@@ -96,7 +96,6 @@ export class CopyState {
 
   constructor(readonly key: string, readonly kind: CopyKind) {
     this.rules = rulesOf(kind);
-    this.size = new SizeGauge(key);
     this.view = new ShownValue(this.edits, kind === "document", (before, after) => this.diff(before, after));
   }
 

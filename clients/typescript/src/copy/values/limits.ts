@@ -1,4 +1,3 @@
-import {editTooLarge} from "../../errors.js";
 import {Json, stringify} from "../../json.js";
 import {utf8Length} from "../../platform/utf8.js";
 import type {Patch, Step} from "../state/patch.js";
@@ -25,8 +24,6 @@ export class SizeGauge {
   /** The value's JSON has at most this many bytes. */
   private bound = Infinity;
 
-  constructor(private readonly key: string) {}
-
   /** Without a patch, the change is unknown. */
   noteChange(patch: Patch|undefined): void {
     this.bound = this.boundAfter(patch);
@@ -37,8 +34,7 @@ export class SizeGauge {
     let bound = this.boundAfter(patch);
     if (bound > limit) bound = sizeOf(after).bytes;
     if (bound > limit && bound > sizeOf(before).bytes) {
-      throw editTooLarge(
-          this.key, `the value of ${subject} would exceed ${describe(limit)}; split it across several keys`);
+      throw new RangeError(`the value of ${subject} would exceed ${describe(limit)}; split it across several keys`);
     }
     this.bound = bound;
   }
