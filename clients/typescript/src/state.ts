@@ -9,8 +9,8 @@ import type {ClearReport, SendReport} from "./copy/store/reports.js";
 import {StoreSender} from "./copy/store/sending.js";
 import type {KeyCreation} from "./copy/store/stored-session.js";
 import {StoreSurvey} from "./copy/store/survey.js";
-import type {DocumentEdit, DocumentOptions, DocumentResult, Settlement, UpdateOptions} from "./documents/types.js";
-import {PreparedWrites, updateDocument, writeDocument} from "./documents/writes.js";
+import type {DocumentEdit, DocumentOptions, DocumentResult, Settlement} from "./documents/types.js";
+import {PreparedWrites, writeDocument} from "./documents/writes.js";
 import {unlessMissing} from "./errors.js";
 import type {Operation, Write} from "./generated/requests.js";
 import type {BatchResult, Change, KeySummary, Reading, Written} from "./generated/responses.js";
@@ -341,20 +341,6 @@ export class State extends StateReader {
   /** Applies operations to a document, in order and atomically. Rejects with a `MergeConflict` like `merge`. */
   edit(key: string, edits: readonly DocumentEdit[], options: DocumentOptions = {}): Promise<DocumentResult> {
     return writeDocument(this.api, this.agentId, key, {edits}, options);
-  }
-
-  /**
-   * Reads a document, and merges the value that `change` returns. If another write has changed the same part, even in
-   * the same way, it reads and calls `change` again. Parts that `change` only reads are not checked.
-   *
-   * @param change Gets undefined if the key does not exist. It may modify its argument, but must return the new value.
-   *     The type `T` is not checked.
-   */
-  update<T extends {}|null = Json>(
-      key: string, change: (value: T|undefined) => T | PromiseLike<T>,
-      options: UpdateOptions = {}): Promise<DocumentResult> {
-    const read = () => this.read(key, {signal: options.signal});
-    return updateDocument(this.api, this.agentId, key, read, value => change(value as T | undefined), options);
   }
 
   /**

@@ -10,7 +10,11 @@ const OPEN = {
 };
 const plain = list => Object.fromEntries(list.rows);
 const ticket = (subject, status = "open") => ({subject, status, reply: ""});
-const put = (member, key, fields) => member.state.update(key, value => ({...value, ...fields}));
+
+async function put({state}, key, fields) {
+  const base = await state.read(key);
+  return state.merge(key, {...base?.value, ...fields}, {base});
+}
 
 /** A proxy that records the `rows` events. It is online at first. */
 async function startRecorder(proxy) {

@@ -118,7 +118,7 @@ test("a stored copy fetches only what it has missed, and leaves no ID in a full 
   await first.close();
   setOnline(false);
   await editAndClose(draft => draft.value.a = 1);
-  await state.update("document", value => ({...value, b: 1}));
+  await state.transact(tx => tx.set("document", 1, {path: "/b"}));
   setOnline(true);
   const copy = await open();
   await copy.flush();

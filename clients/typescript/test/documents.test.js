@@ -4,7 +4,6 @@ import {Float, HubError, LeaseLostError, MergeConflict} from "../dist/index.js";
 import {collect, range, realHub, test} from "./support/fixtures.js";
 
 const append = (path, value) => ({op: "append", path, value});
-const count = usage => ({...usage, count: (usage?.count ?? 0) + 1});
 const rejectionOf = promise => promise.then(() => assert.fail("the call succeeded"), error => error);
 
 test("each kind of base keeps the other agent's changes", async ({alice, bob}) => {
@@ -46,12 +45,7 @@ test("a result without a base and an undefined value are errors", async ({alice}
   ];
   for (const base of results) await assert.rejects(alice.state.merge("plain", 5, {base}), /TypeError.*read the key/);
   await assert.rejects(alice.state.merge("plain", undefined), TypeError);
-  await assert.rejects(alice.state.update("plain", () => {}), /TypeError.*returned undefined/);
-  await assert.rejects(alice.state.update("plain", () => 5, {attempts: 0}), RangeError);
-  await assert.rejects(alice.state.update("plain", () => 5, {idempotencyKey: "once"}), TypeError);
   assert.equal(await alice.state.get("plain"), 2);
-  await alice.state.increment("counter");
-  await assert.rejects(alice.state.update("counter", () => 5), /TypeError.*it is a counter/);
 });
 
 test("every edit applies, and a path can be read and written alone", async ({alice}) => {
@@ -101,79 +95,14 @@ test("a conflict changes nothing, and can be settled in each way", async ({alice
   }
 });
 
-test("concurrent updates count exactly, and leave no conflicts", async ({swarm}) => {
-  await Promise.all(range(6).map(async index => {
-    for (const _ of range(5)) await swarm.join(`agent-${index}`).state.update("usage", count);
-  }));
-  assert.deepEqual(await swarm.state.get("usage"), {count: 30});
-  assert.deepEqual(await collect(swarm.state.conflicts()), []);
-});
-
-test("two updates that create a key do not bring back parts of their default", async ({alice, bob}) => {
-  const take = (job, jobs = ["a", "b"]) => jobs.filter(each => each !== job);
-  await alice.state.update("jobs", async jobs => {
-    if (!jobs) await bob.state.update("jobs", jobs => take("a", jobs));
-    return take("b", jobs);
-  });
-  assert.deepEqual(await alice.state.get("jobs"), []);
-});
-
-test("an update gives up, can be aborted, and does not retry its function's errors", async ({alice, bob}) => {
-  let calls = 0;
-  const overtaken = async usage => {
-    calls++;
-    await bob.state.update("usage", count);
-    return count(usage);
-  };
-  const error = await rejectionOf(alice.state.update("usage", overtaken, {attempts: 3}));
-  assert.deepEqual([error.name, error.conflictId, calls], ["MergeConflict", undefined, 3]);
-
-  const failing = () => {
-    calls++;
-    throw error;
-  };
-  await assert.rejects(alice.state.update("usage", failing), error);
-  assert.equal(calls, 4);
-
-  const controller = new AbortController();
-  const aborted = alice.state.update("usage", () => controller.abort() ?? {}, {signal: controller.signal});
-  await assert.rejects(aborted, {name: "AbortError"});
-  assert.deepEqual(await alice.state.get("usage"), {count: 3});
-});
-
-test("an update reads again if its base is trimmed", async ({connect, proxy}) => {
-  let rejections = 0;
-  const {url} = await proxy(({method}, response) => {
-    if (method !== "POST" || rejections++ > 0) return false;
-    return response.writeHead(410).end(JSON.stringify({code: "trimmed", detail: "read the key again"}));
-  });
-  const {alice} = connect(url);
-  await alice.state.update("usage", count);
-  assert.deepEqual([await alice.state.get("usage"), rejections], [{count: 1}, 2]);
-});
-
-test("an update that may have been applied is not repeated", async ({connect, proxy}) => {
-  const cases = [
-    [{code: "already_applied", horizon: 9}],
-    [{code: "trimmed", horizon: 9}],
-    [undefined, {code: "trimmed", horizon: 9}],
-    [undefined, {code: "trimmed", horizon: 9, state_key: "usage"}],
-    [undefined, {code: "trimmed"}],
-  ];
-  let problems;
-  const {url} = await proxy(async ({method}, response, ask) => {
-    if (method !== "POST" || problems.length === 0) return false;
+test("an error after a lost response says that the write may have been applied", async ({connect, proxy}) => {
+  let attempts = 0;
+  const {url} = await proxy(async (_, response, ask) => {
     (await ask()).resume();
-    const problem = problems.shift();
-    return problem ? response.writeHead(410).end(JSON.stringify({detail: "", ...problem})) : response.destroy();
+    return attempts++ === 0 ? response.destroy() : response.writeHead(410).end(`{"code": "trimmed", "detail": ""}`);
   });
-  const {alice} = connect(url);
-  let error;
-  for (const [index, responses] of cases.entries()) {
-    problems = [...responses];
-    error = await rejectionOf(alice.state.update("usage", count));
-    assert.deepEqual([error.code, await alice.state.get("usage")], [responses.at(-1).code, {count: index + 1}]);
-  }
+  const error = await rejectionOf(connect(url).alice.state.merge("usage", {count: 1}));
+  assert.deepEqual([error.code, attempts], ["trimmed", 2]);
   assert.match(error.stack, /may have been applied/);
 });
 
@@ -188,7 +117,7 @@ test("a write whose response is lost counts once", async ({connect, proxy}) => {
   });
   const {alice} = connect(url);
   assert.equal((await alice.state.edit("usage", [append("/log", "once")])).repeated, true);
-  await alice.state.update("usage", count);
+  await alice.state.merge("usage", {log: ["once"], count: 1}, {base: await alice.state.read("usage")});
   assert.deepEqual(await alice.state.get("usage"), {log: ["once"], count: 1});
   assert.equal(bodies("/merge").length, 4);
 });
@@ -225,7 +154,7 @@ test("a document write under a lease needs that lease", async ({alice}) => {
   const writes = [
     () => alice.state.merge("usage", {log: []}, {lease}),
     () => alice.state.edit("usage", [append("/log", 1)], {lease}),
-    () => alice.state.update("usage", count, {lease}),
+    () => alice.state.transact(tx => tx.increment("usage", {path: "/count"}), {lease}),
   ];
   for (const write of writes) await write();
   await alice.tasks.release(lease);
@@ -270,7 +199,7 @@ const READ_AND_WRITE = {
     const base = await state.edit("plan", [{op: "set", path: "/title", value: "c"}], {base: reading});
     await state.merge("plan", retitle(reading.value), {base});
   },
-  "an update": ({state}) => state.update("plan", retitle),
+  "a transaction": ({state}) => state.transact(async tx => tx.set("plan", retitle(await tx.read("plan")))),
   "a batch": ({state}, reading) => state.batch(retitled(reading)),
   "a completion": async ({tasks}, reading) =>
       tasks.complete((await tasks.claim())[0].lease.token, {writes: retitled(reading)}),
@@ -293,7 +222,8 @@ for (const [name, write] of Object.entries(READ_AND_WRITE)) {
 test("floats survive in edited items, old values and parts, unless exactFloats is set", async ({alice, connect}) => {
   const exact = connect(realHub.url, {exactFloats: true}).bob;
   await exact.state.merge("plan", NUMBERS);
-  await alice.state.update("plan", plan => ({...plan, steps: [{...plan.steps[1], done: true}]}));
+  const base = await alice.state.read("plan");
+  await alice.state.merge("plan", {...base.value, steps: [{...base.value.steps[1], done: true}]}, {base});
   const path = "/steps/id=2";
   const part = await alice.state.read("plan", {path});
   await alice.state.edit("plan", [{op: "set", path, value: {...part.value, owner: "a"}}], {base: part});
@@ -302,7 +232,8 @@ test("floats survive in edited items, old values and parts, unless exactFloats i
   await alice.state.edit("plan", [{op: "remove", path, old: await alice.state.get("plan", {path})}]);
   await alice.state.edit(
       "plan", [{op: "set", path: "/rate", old: 2, value: new Float(3)}], {base: await alice.state.read("plan")});
-  await exact.state.update("plan", plan => ({...plan, rate: 3}));
+  const reading = await exact.state.read("plan");
+  await exact.state.merge("plan", {...reading.value, rate: 3}, {base: reading});
   assert.deepEqual(await exact.state.get("plan"), {...NUMBERS, rate: 3, steps: []});
 });
 

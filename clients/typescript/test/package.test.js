@@ -23,7 +23,6 @@ const PAGES = {
   documents: "docs/state/Merge.md",
   typed: "docs/state/TypedDocuments.md",
   workers: "docs/work/Workers.md",
-  older: "docs/reference/OlderReleases.md",
   readme: "clients/typescript/README.md"
 };
 

@@ -41,7 +41,7 @@ for (const [settlement, expected] of SETTLEMENTS) {
 test("a new conflict applies nothing, and names the edit to settle again", async fixture => {
   const {swarm, alice, bob} = fixture;
   const [first] = await refuseEdits(fixture);
-  await alice.state.update("plan", () => ({items: [item("carol", "later")]}));
+  await alice.state.merge("plan", {items: [item("carol", "later")]}, {base: await alice.state.read("plan")});
   const settlement = {prefer: "written", withFollowers: true};
   const error = await bob.state.settle(first, settlement).catch(error => error);
   assert(error instanceof MergeConflict, JSON.stringify(error));

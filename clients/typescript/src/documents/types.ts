@@ -60,11 +60,6 @@ export interface DocumentOptions extends Fields<"POST ~/state/{state_key}/merge"
   include?: "value";
 }
 
-export interface UpdateOptions extends ReadOptions, Pick<DocumentOptions, "lease"|"crdtType"|"include"> {
-  /** The most calls of your function. The default is 100, which allows for about 25 s of pauses. */
-  attempts?: number;
-}
-
 interface FollowerOptions {
   /**
    * Also settles the later kept edits of the same copy that the hub refused because of this edit, all atomically. If a

@@ -1,14 +1,11 @@
 // Prepares and sends document writes. The hub does all merging.
 
 import {Api, split} from "../api.js";
-import {checkAttempts, pauseAfter} from "../attempts.js";
-import {hasCode, mayHaveApplied} from "../errors.js";
 import type {EditFields, Write} from "../generated/requests.js";
-import type {KeyResult, MergeOutcome, Reading} from "../generated/responses.js";
-import type {Json} from "../json.js";
+import type {KeyResult, MergeOutcome} from "../generated/responses.js";
 import {restoreOperations} from "../plain-writes.js";
 import {Original, Originals, partsOf, valueOf} from "./originals.js";
-import type {DocumentBase, DocumentOptions, DocumentResult, MergeOptions, MergeVersions, UpdateOptions} from "./types.js";
+import type {DocumentBase, DocumentOptions, DocumentResult, MergeOptions, MergeVersions} from "./types.js";
 
 type Content = Pick<Write, "merge"|"edits">;
 
@@ -80,35 +77,6 @@ export class PreparedWrites<Writes extends readonly Write[]|undefined> {
   /** Makes the results usable as the bases of later writes. */
   remember(results: readonly KeyResult[] = []): void {
     for (const result of results) this.originals.remember(result, this.sent.get(result.stateKey));
-  }
-}
-
-export async function updateDocument(
-    api: Api, agentId: string, key: string, read: () => Promise<Reading|undefined>,
-    change: (value: Json|undefined) => unknown, options: UpdateOptions): Promise<DocumentResult> {
-  const {attempts: given, ...fields} = options;
-  const attempts = checkAttempts(given);
-  if ((fields as DocumentOptions).idempotencyKey !== undefined) {
-    throw new TypeError("state.update cannot take an idempotencyKey, because its writes differ; use merge or edit");
-  }
-  for (let attempt = 1;; attempt++) {
-    const base = await read();
-    if (base?.crdtType === "counter" || base?.crdtType === "set") {
-      throw new TypeError(`cannot update "${key}", because it is a ${base.crdtType}; use state.apply`);
-    }
-    const merge = await change(base?.value);
-    if (merge === undefined) {
-      throw new TypeError(`the function that updates "${key}" returned undefined; return the new value`);
-    }
-    // Two first writers both start from the function's default. Merging them would bring back what either removed.
-    const start = base ? {base} : {ifRevision: 0};
-    try {
-      return await writeDocument(api, agentId, key, {merge}, {...fields, ...start, sameChange: "refuse", keep: false});
-    } catch (error) {
-      const isOutdated = hasCode(error, "merge_conflict", "trimmed", "condition_failed");
-      if (!isOutdated || mayHaveApplied(error) || attempt === attempts) throw error;
-    }
-    await pauseAfter(attempt, api.transport, options.signal);
   }
 }
 

@@ -53,8 +53,10 @@ export class OfflineSession {
       await office.delete(key);
       await office.merge(key, site("school"));
     }
-    await office.update(key, value => ({...value, budget: 30, lead: record("bob", "office")}));
-    await office.update(key, value => ({...value, items: [...value.items, record("new", "office")]}));
+    const base = await office.read(key);
+    const changed = {...base.value, budget: 30, lead: record("bob", "office")};
+    const written = await office.merge(key, changed, {base});
+    await office.merge(key, {...changed, items: [...changed.items, record("new", "office")]}, {base: written});
   }
 
   async comeBack() {

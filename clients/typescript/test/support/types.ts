@@ -70,7 +70,6 @@ export async function useDocuments(member: Member, job: Job, edits: DocumentEdit
   const reading = await member.state.read("page");
   const written = await member.state.merge("page", {url: ""}, {base: reading, prefer: "stored"});
   await member.state.edit("page", edits, {base: written});
-  await member.state.update<Page>("page", async page => ({url: `${page?.url}/`}));
   job.writes.push({stateKey: "page", edits, base: reading?.base});
 
   await member.state.edit("page", [{op: "remove", section: "Old"}, {op: "move", section: "Usage", after: "Setup"}]);
@@ -84,8 +83,6 @@ export async function useDocuments(member: Member, job: Job, edits: DocumentEdit
   await member.state.edit("page", [{op: "move", path: "/url"}]);
   // @ts-expect-error: an append has no old value
   await member.state.edit("page", [{op: "append", value: 1, old: 2}]);
-  // @ts-expect-error: the function must return the new value
-  await member.state.update("page", () => {});
   // @ts-expect-error: a settlement must decide something
   await member.state.settle(1, {});
   await member.state.settle(1, {prefer: "written", withFollowers: true});
