@@ -22,8 +22,8 @@ export interface HubOptions {
   /** Pass true to read `2.0` as a `Float`. By default it is a plain number. */
   exactFloats?: boolean;
   /**
-   * Whether a browser asks its user before it closes a page whose copies have unconfirmed edits. By default, it asks
-   * only for the copies on which you have called `bindText`.
+   * Whether a browser asks its user before it closes a page whose copies have unconfirmed edits that no store has saved.
+   * The default is true.
    */
   warnBeforeUnload?: boolean;
   /** Receives problems that no call can report, such as a stream that reconnects. The default is `console.warn`. */

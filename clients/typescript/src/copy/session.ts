@@ -56,7 +56,6 @@ export class CopySession implements Subscriber {
   private readonly cleanups: Array<() => void> = [];
   private readonly rejections = new UnreportedRejections();
   private readonly unloadWarning = new UnloadWarning();
-  private warnsBeforeUnload: boolean|undefined;
   private isConnected = false;
   private awaitedOutcomes = 0;
   private onOpened: (() => void)|undefined;
@@ -66,7 +65,6 @@ export class CopySession implements Subscriber {
 
   /** A read-only copy has no agent. */
   constructor(protected readonly api: Api, readonly agentId: string|undefined, readonly state: CopyState) {
-    this.warnsBeforeUnload = api.transport.warnBeforeUnload;
     this.outbox = new Outbox(state);
     this.flushes = new Flushes(state);
     this.link = CopyLink.of(api);
@@ -122,12 +120,6 @@ export class CopySession implements Subscriber {
 
   warn(message: string): void {
     this.api.transport.warn(message);
-  }
-
-  /** Turns on the unload warning, unless the program has turned it off. */
-  preferUnloadWarning(): void {
-    this.warnsBeforeUnload ??= true;
-    this.publishStatus();
   }
 
   /** The next `flush` or `close` throws the refusal of a text that the input has not saved. */
@@ -445,7 +437,7 @@ export class CopySession implements Subscriber {
   publishStatus(): void {
     // A stopped copy cannot deliver its edits, however long the page stays open.
     const hasUnsaved = this.volatileEdits > 0 || this.inputRefusal !== undefined;
-    this.unloadWarning.set(hasUnsaved && !this.running.signal.aborted && this.warnsBeforeUnload === true);
+    this.unloadWarning.set(hasUnsaved && !this.running.signal.aborted && this.api.transport.warnBeforeUnload);
     this.status.notifyIfChanged();
   }
 

@@ -56,7 +56,7 @@ export class Transport {
   readonly timeoutMs: number;
   readonly patienceMs: number;
   readonly exactFloats: boolean;
-  readonly warnBeforeUnload: boolean|undefined;
+  readonly warnBeforeUnload: boolean;
   readonly originals: Originals;
   readonly warn: (message: string) => void;
   readonly positions = new Positions();
@@ -79,7 +79,7 @@ export class Transport {
     this.timeoutMs = checkDuration("timeoutMs", options.timeoutMs ?? DEFAULT_TIMEOUT_MS, 1);
     this.patienceMs = checkDuration("patienceMs", options.patienceMs ?? 30_000);
     this.exactFloats = options.exactFloats ?? false;
-    this.warnBeforeUnload = options.warnBeforeUnload;
+    this.warnBeforeUnload = options.warnBeforeUnload ?? true;
     this.originals = new Originals(this.exactFloats);
     const warn = options.onWarning ?? (message => console.warn(`moaiflow: ${message}`));
     this.warn = message => warn(printable(message));

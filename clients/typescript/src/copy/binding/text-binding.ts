@@ -66,7 +66,6 @@ export class TextBinding {
     this.input = new FieldInput(session, path, refusal => this.showRefusal(refusal));
     this.listen();
     session.views.add(this.follow);
-    session.preferUnloadWarning();
     this.follow(undefined);
   }
 
