@@ -2,9 +2,6 @@
 import {h} from "./dom.js";
 import {inline} from "./format.js";
 
-/** Names that views had in earlier releases. */
-const aliases = new Map([["now", "overview"], ["mail", "messages"], ["swarm", "hub"]]);
-
 /** @param {string} part */
 function decode(part) {
   try {
@@ -15,8 +12,7 @@ function decode(part) {
 export function currentRoute() {
   const [path, ...query] = location.hash.replace(/^#\/?/, "").split("?");
   const [name, ...parts] = path.split("/").map(decode);
-  if (name === "tasks" && parts[0] === "picture") parts[0] = "graph";
-  return {name: aliases.get(name) ?? name, parts, query: new URLSearchParams(query.join("?"))};
+  return {name, parts, query: new URLSearchParams(query.join("?"))};
 }
 
 /** @param {...string} parts the view's name, then what it shows */
