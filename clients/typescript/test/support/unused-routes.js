@@ -14,9 +14,8 @@ export const REASONS = {
   ],
   "withHeartbeats keeps an agent online.": ["GET ~/agents/{agent}/presence"],
   "Every task method accepts a number or a name.": ["GET ~/lookup"],
-  "Only Swift has offline replicas.": [
-    "POST ~/replicas/{replica}/announce", "POST ~/state/{state_key}/rights", "GET ~/replicas/{replica}",
-    "DELETE ~/replicas/{replica}", "POST ~/replicas/{replica}/deltas", "POST ~/replicas/{replica}/resolve"
+  "Only the command line sends and repairs the writes of a replica folder.": [
+    "GET ~/replicas/{replica}", "DELETE ~/replicas/{replica}", "POST ~/replicas/{replica}/deltas",
+    "POST ~/replicas/{replica}/resolve"
   ],
-  "The copies of released clients use this.": ["GET ~/state/{state_key}/events"],
 };
