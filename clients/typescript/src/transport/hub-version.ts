@@ -1,5 +1,6 @@
 // Tells a hub that is older than the client from a request that is wrong.
 
+import {after} from "../abort.js";
 import {errorFor, hasCode, HubError} from "../errors.js";
 import type {JsonObject} from "../json.js";
 import {VERSION} from "../version.js";
@@ -31,13 +32,15 @@ export async function explainRefusal(error: HubError, endpoint: Endpoint, reques
 
 async function askVersion(endpoint: Endpoint): Promise<string|undefined> {
   const request = {method: "GET", path: "/healthz", headers: {}, bypassesQueue: true};
-  const signal = AbortSignal.timeout(LOOKUP_TIMEOUT_MS);
-  const exchange = new Exchange(endpoint, {...request, signal, probes: false, drains: false});
+  const limit = new AbortController();
+  const exchange = new Exchange(endpoint, {...request, signal: limit.signal, probes: false, drains: false});
+  const cancelLimit = after(LOOKUP_TIMEOUT_MS, () => limit.abort());
   try {
-    const response = await exchange.response(LOOKUP_TIMEOUT_MS);
-    const {version} = JSON.parse(await exchange.text(response, LOOKUP_TIMEOUT_MS)) as JsonObject;
+    const response = await exchange.response(Infinity);
+    const {version} = JSON.parse(await exchange.text(response, Infinity)) as JsonObject;
     return response.status === 200 && typeof version === "string" && /^\d+\.\d+/.test(version) ? version : undefined;
   } finally {
+    cancelLimit();
     exchange.close();
   }
 }
