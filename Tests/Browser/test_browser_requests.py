@@ -22,6 +22,32 @@ class PreflightTests(BrowserClientTestCase):
 
 
 @pytest.mark.slow
+class OtherOriginTests(BrowserClientTestCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.start_hub("--allow-origin", self.origin)
+        self.load_client(self.url, token=self.token("kim"))
+
+    def test_the_error_of_a_copy_names_both_versions_if_the_hub_is_older(self) -> None:
+        self.evaluate("""
+            const real = fetch;
+            window.fetch = async (url, options) => {
+              const response = await real(url.replace("/copies/channel", "/copies/unknown"), options);
+              if (!url.endsWith("/healthz")) return response;
+              return Response.json({...await response.json(), version: "0.7.0"});
+            };""")
+        self.assertRegex(self.evaluate(OPEN), "the hub runs MoaiFlow 0.7.0, but this client is .*; upgrade the hub")
+
+    def test_the_revision_of_an_own_write_is_a_base_after_an_own_read(self) -> None:
+        self.swarm.join("ann").state.merge("plan", {"error": "old"})
+        self.evaluate("""
+            const {revision: base} = await me.state.edit("plan", [{op: "append", path: "/log", value: "a"}]);
+            await me.state.read("plan");
+            await me.state.merge("plan", {log: ["a"]}, {base});""")
+        self.assertEqual(self.swarm.state.value("plan"), {"log": ["a"]})
+
+
+@pytest.mark.slow
 class BlockedRequestTests(BrowserClientTestCase):
     def test_the_error_names_the_content_security_policy(self) -> None:
         self.start_hub("--allow-origin", self.origin)

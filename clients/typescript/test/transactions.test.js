@@ -84,6 +84,16 @@ test("a transaction that gives up advises a path", async ({alice, bob}) => {
   await assert.rejects(alice.state.transact(outdated, {attempts: 3}), advice);
 });
 
+test("wrong options and an abort commit nothing", async ({alice}) => {
+  const write = tx => tx.set("key", 1);
+  await assert.rejects(alice.state.transact(write, {attempts: 0}), RangeError);
+  await assert.rejects(alice.state.transact(write, {idempotencyKey: "once"}), TypeError);
+  const controller = new AbortController();
+  const aborted = alice.state.transact(tx => write(tx).then(() => controller.abort()), {signal: controller.signal});
+  await assert.rejects(aborted, {name: "AbortError"});
+  assert.equal(await alice.state.get("key"), undefined);
+});
+
 test("a key has one draft, which a part and its parent share in any order", async ({swarm, alice}) => {
   await store(alice, {plan: {meta: {owner: "nobody", unknown: 1}, steps: [], n: 1}});
   await alice.state.transact(async tx => {
