@@ -80,15 +80,10 @@ class TypingTestCase(BrowserClientTestCase):
         self.evaluate(CATCH_UP)
         return self.agent.value("doc")["text"]
 
-    def agent_merges(self, **fields: object) -> None:
-        """Replaces fields of the document that the hub has now."""
-        reading = self.agent.read("doc")
-        self.agent.merge("doc", reading.value | fields, base=reading)
-
     def agent_writes(self, text: object) -> None:
         """Replaces what the current page has stored, and returns once the page has the change."""
         self.evaluate(CATCH_UP)
-        self.agent_merges(text=text)
+        self.agent.update("doc", lambda document: {**document, "text": text})
         self.evaluate(CATCH_UP)
 
     def shortcut(self, key: str) -> None:
@@ -302,7 +297,7 @@ class BoundFieldTests(TypingTestCase):
         self.open_text(7)
         self.types("x")
         self.assertEqual([self.shown(), self.stored()], ["|", 7])
-        self.agent.merge("doc", {}, base=self.agent.read("doc"))
+        self.agent.update("doc", lambda _: {})
         eventually(lambda: not self.evaluate("return field.readOnly;"))
         self.types("new")
         self.assertEqual(self.stored(), "new")
@@ -360,7 +355,7 @@ class DeletedSentenceTests(TypingTestCase):
                 self.evaluate("window.fetch = unheld;" + HOLD_EDITS)
                 self.select(caret)
                 self.types(keys)
-                self.agent_merges(text=text.replace("Two is next. ", ""))
+                self.agent.update("doc", lambda _: {"text": text.replace("Two is next. ", "")})
                 eventually(lambda: "Two" not in self.evaluate("return copy.unsentEdits.confirmed.text;"))
                 self.evaluate("release();" + CATCH_UP)
                 self.assertEqual(self.shown(), f"One is first. {keys}|Three is last.")
