@@ -5,8 +5,11 @@
 export type TokenFunction = () => string|PromiseLike<string>;
 
 export interface HubOptions {
-  /** The token, if the hub requires one. */
-  token?: string;
+  /**
+   * The token, if the hub requires one. The client calls a function when it first needs a token, and again whenever the
+   * hub refuses that token.
+   */
+  token?: string|TokenFunction;
   /** How long a hub may be silent, on top of the time that it was asked to wait. The default is 30 s. */
   timeoutMs?: number;
   /** How long a request is retried, from its first failure. The default is 30 s. */
@@ -19,18 +22,12 @@ export interface HubOptions {
   /** Pass true to read `2.0` as a `Float`. By default it is a plain number. */
   exactFloats?: boolean;
   /**
-   * Whether a browser asks its user before it closes a page whose copies have unconfirmed edits. By default, it asks
-   * only for the copies on which you have called `bindText`.
+   * Whether a browser asks its user before it closes a page whose copies have unconfirmed edits that no store has saved.
+   * The default is true.
    */
   warnBeforeUnload?: boolean;
   /** Receives problems that no call can report, such as a stream that reconnects. The default is `console.warn`. */
   onWarning?: (message: string) => void;
-}
-
-/** The options of a `Hub`, whose token may also be a function. */
-export interface ConnectOptions extends Omit<HubOptions, "token"> {
-  /** The client calls a function when it first needs a token, and again whenever the hub refuses that token. */
-  token?: string|TokenFunction;
 }
 
 export interface ReadOptions {

@@ -9,19 +9,18 @@ import type {ClearReport, SendReport} from "./copy/store/reports.js";
 import {StoreSender} from "./copy/store/sending.js";
 import type {KeyCreation} from "./copy/store/stored-session.js";
 import {StoreSurvey} from "./copy/store/survey.js";
-import type {DocumentEdit, DocumentOptions, DocumentResult, Settlement, UpdateOptions} from "./documents/types.js";
-import {PreparedWrites, updateDocument, writeDocument} from "./documents/writes.js";
+import type {DocumentEdit, DocumentOptions, DocumentResult, Settlement} from "./documents/types.js";
+import {PreparedWrites, writeDocument} from "./documents/writes.js";
 import {unlessMissing} from "./errors.js";
 import type {Operation, Write} from "./generated/requests.js";
 import type {BatchResult, Change, KeySummary, Reading, Written} from "./generated/responses.js";
 import type {Explanation, KeptWrite, KeyEvent, RewindReport} from "./generated/responses.js";
 import {Json, JsonObject, stringify} from "./json.js";
 import type {ReadOptions, WaitOptions, WriteOptions} from "./options.js";
-import {isNode} from "./platform/node-modules.js";
 import {removalsOf, restoreOperations} from "./plain-writes.js";
 import type {Fields, Result} from "./route-types.js";
-import {runTransaction, unlessEmpty} from "./transactions/transact.js";
-import type {HubTransaction, PreparedChange, PrepareOptions} from "./transactions/types.js";
+import {runTransaction} from "./transactions/transact.js";
+import type {PreparedChange, PrepareOptions} from "./transactions/types.js";
 import type {TransactionFunction, TransactOptions} from "./transactions/types.js";
 import {fromWire} from "./wire.js";
 
@@ -192,9 +191,7 @@ export class StateReader {
    * how the agents' values merge.
    */
   async sync(key: string, options: Fields<"POST ~/state/{state_key}/sync"> = {}): Promise<SyncReport> {
-    const [call, fields] = split(options);
-    // An older hub does not know the field.
-    const body = {...fields, all: fields.all || undefined};
+    const [call, body] = split(options);
     // The hub asks the copies twice.
     const delivery = {...call, waitMs: 2 * (body.timeoutMs ?? SYNC_TIMEOUT_MS)};
     const report = await this.api.call("POST ~/state/{state_key}/sync", {path: {stateKey: key}, body}, delivery);
@@ -246,9 +243,8 @@ export class State extends StateReader {
   /** @internal */
   constructor(api: Api, private readonly agentId: string) {
     super(api, agentId);
-    // The hub accepts a reading's revision as a base if it knows who has read the value. A browser could not read from
-    // a hub of 0.6.0 with this header, because that hub's CORS policy does not allow it.
-    if (isNode()) this.readHeaders["moai-reader"] = encodeURIComponent(agentId);
+    // The hub accepts a reading's revision as a base if it knows who has read the value.
+    this.readHeaders["moai-reader"] = encodeURIComponent(agentId);
   }
 
   /**
@@ -348,41 +344,26 @@ export class State extends StateReader {
   }
 
   /**
-   * Reads a document, and merges the value that `change` returns. If another write has changed the same part, even in
-   * the same way, it reads and calls `change` again. Parts that `change` only reads are not checked.
-   *
-   * @param change Gets undefined if the key does not exist. It may modify its argument, but must return the new value.
-   *     The type `T` is not checked.
-   */
-  update<T extends {}|null = Json>(
-      key: string, change: (value: T|undefined) => T | PromiseLike<T>,
-      options: UpdateOptions = {}): Promise<DocumentResult> {
-    const read = () => this.read(key, {signal: options.signal});
-    return updateDocument(this.api, this.agentId, key, read, value => change(value as T | undefined), options);
-  }
-
-  /**
    * Runs `change` over several keys, and commits its writes atomically and once. If another agent has changed a part
    * that it opened, it runs again. Returns its result. If it throws, nothing is written.
    */
-  transact<T>(change: TransactionFunction<T, HubTransaction>, options: TransactOptions = {}): Promise<T> {
+  transact<T>(change: TransactionFunction<T>, options: TransactOptions = {}): Promise<T> {
     const {lease, signal} = options;
     return runTransaction(this.api, "writes", change, options, async ({writes, checks, result}) => {
-      if (writes.length > 0) await this.batch(writes, {checks: unlessEmpty(checks), lease, signal});
+      if (writes.length > 0) await this.batch(writes, {checks, lease, signal});
       return result;
     });
   }
 
   /** Runs `change` like `transact`, but commits nothing. Put the returned change to a vote or to a person. */
-  prepare<T>(change: TransactionFunction<T, HubTransaction>, options: PrepareOptions = {}): Promise<PreparedChange<T>> {
+  prepare<T>(change: TransactionFunction<T>, options: PrepareOptions = {}): Promise<PreparedChange<T>> {
     return runTransaction(this.api, "writes", change, options, async prepared => prepared);
   }
 
   /** Applies or discards a rejected document write. Settling another agent's write requires the admin role. */
   async settle(id: number, settlement: Settlement): Promise<BatchResult> {
     const [call, fields] = split(settlement);
-    // An older hub does not know the field.
-    const body = {...fields, withFollowers: fields.withFollowers || undefined, agentId: this.agentId};
+    const body = {...fields, agentId: this.agentId};
     return this.api.call("POST ~/conflicts/{conflict}/settle", {path: {conflict: String(id)}, body}, call);
   }
 

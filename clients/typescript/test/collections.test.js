@@ -10,7 +10,11 @@ const OPEN = {
 };
 const plain = list => Object.fromEntries(list.rows);
 const ticket = (subject, status = "open") => ({subject, status, reply: ""});
-const put = (member, key, fields) => member.state.update(key, value => ({...value, ...fields}));
+
+async function put({state}, key, fields) {
+  const base = await state.read(key);
+  return state.merge(key, {...base?.value, ...fields}, {base});
+}
 
 /** A proxy that records the `rows` events. It is online at first. */
 async function startRecorder(proxy) {
@@ -229,13 +233,6 @@ test("a bad query fails only its own collection, and releases its store", async 
   await assert.rejects(alice.state.collection({fields: []}), TypeError);
   await put(alice, "t/1", ticket("one"));
   await eventually(() => list.rows.size === 1);
-});
-
-test("an older hub gives a clear error", async ({proxy, connect}) => {
-  const problem = JSON.stringify({type: "about:blank", title: "Not Found", status: 404, code: "not_found", detail: ""});
-  const refuse = response => response.writeHead(404, {"content-type": "application/problem+json"}).end(problem);
-  const {url} = await proxy((request, response) => request.url.endsWith("/collect") && refuse(response));
-  await assert.rejects(connect(url).bob.state.collection("t/"), /too old for collections; upgrade the hub/);
 });
 
 test("the 101st collection is refused until one closes", async ({alice}) => {

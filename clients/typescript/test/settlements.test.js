@@ -41,7 +41,7 @@ for (const [settlement, expected] of SETTLEMENTS) {
 test("a new conflict applies nothing, and names the edit to settle again", async fixture => {
   const {swarm, alice, bob} = fixture;
   const [first] = await refuseEdits(fixture);
-  await alice.state.update("plan", () => ({items: [item("carol", "later")]}));
+  await alice.state.merge("plan", {items: [item("carol", "later")]}, {base: await alice.state.read("plan")});
   const settlement = {prefer: "written", withFollowers: true};
   const error = await bob.state.settle(first, settlement).catch(error => error);
   assert(error instanceof MergeConflict, JSON.stringify(error));
@@ -57,13 +57,8 @@ test("choices cannot settle followers", async fixture => {
   assert.deepEqual(await keptIds(fixture.swarm), ids);
 });
 
-test("an older hub refuses withFollowers, unless it is false", async fixture => {
-  const {swarm, connect, proxy} = fixture;
+test("withFollowers: false leaves the followers", async fixture => {
   const [first, ...followers] = await refuseEdits(fixture);
-  const problem = JSON.stringify({code: "invalid", detail: "there is no such field here", field: "/with_followers"});
-  const {url} = await proxy(({text}, response) => text.includes("followers") && response.writeHead(422).end(problem));
-  const {state} = connect(url).bob;
-  await assert.rejects(state.settle(first, {discard: true, withFollowers: true}), /with_followers/);
-  await state.settle(first, {discard: true, withFollowers: false});
-  assert.deepEqual(await keptIds(swarm), followers);
+  await fixture.bob.state.settle(first, {discard: true, withFollowers: false});
+  assert.deepEqual(await keptIds(fixture.swarm), followers);
 });

@@ -8,7 +8,6 @@ import {range, realHub, test} from "./support/fixtures.js";
 
 const store = (member, values) =>
     member.state.batch(Object.entries(values).map(([stateKey, merge]) => ({stateKey, merge})));
-const readsMany = request => /swarms\/[^/]+\/read$/.test(request.url);
 const keysOf = request => JSON.parse(request.text).parts?.map(part => part.state_key) ?? request.url.split("/").at(-2);
 /** A list for each read of several keys, and a string for each read of one key. */
 const readsIn = requests => requests.filter(each => each.url.endsWith("/read")).map(keysOf);
@@ -93,29 +92,6 @@ for (const earlierReads of [0, 9]) {
     assert.deepEqual(seen, [[4, 6, 0]]);
   });
 }
-
-for (const [status, code] of [[404, "not_found"], [405, "method_not_allowed"]]) {
-  test(`after a hub's ${status}, a client reads one key at a time`, async ({alice, connect, proxy}) => {
-    await store(alice, {a: 1, b: 2});
-    const problem = JSON.stringify({code, detail: "no such route"});
-    const {url, requests} =
-        await proxy((request, response) => readsMany(request) && response.writeHead(status).end(problem));
-    const client = connect(url);
-    for (const {state} of [client.alice, client.bob]) {
-      assert.deepEqual(await state.transact(tx => tx.readMany(["a", "b"])), [1, 2]);
-    }
-    assert.deepEqual(readsIn(requests), [["a", "b"], "a", "b", "a", "b"]);
-  });
-}
-
-test("an unknown swarm does not count as an older hub", async ({connect, proxy}) => {
-  const {url, requests} = await proxy();
-  const {hub, bob} = connect(url);
-  const read = tx => tx.readMany(["a", "b"]);
-  await assert.rejects(hub.swarm("missing").join("bob").state.transact(read), {code: "unknown_swarm"});
-  await bob.state.transact(read);
-  assert.deepEqual(requests.map(readsMany), [true, true]);
-});
 
 test("a response without parts is an error", async ({connect, proxy}) => {
   const {url} = await proxy((_, response) => response.end(`{"parts": []}`));

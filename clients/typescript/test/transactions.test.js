@@ -84,6 +84,16 @@ test("a transaction that gives up advises a path", async ({alice, bob}) => {
   await assert.rejects(alice.state.transact(outdated, {attempts: 3}), advice);
 });
 
+test("wrong options and an abort commit nothing", async ({alice}) => {
+  const write = tx => tx.set("key", 1);
+  await assert.rejects(alice.state.transact(write, {attempts: 0}), RangeError);
+  await assert.rejects(alice.state.transact(write, {idempotencyKey: "once"}), TypeError);
+  const controller = new AbortController();
+  const aborted = alice.state.transact(tx => write(tx).then(() => controller.abort()), {signal: controller.signal});
+  await assert.rejects(aborted, {name: "AbortError"});
+  assert.equal(await alice.state.get("key"), undefined);
+});
+
 test("a key has one draft, which a part and its parent share in any order", async ({swarm, alice}) => {
   await store(alice, {plan: {meta: {owner: "nobody", unknown: 1}, steps: [], n: 1}});
   await alice.state.transact(async tx => {
@@ -200,13 +210,9 @@ test("a commit waits for calls that were not awaited, and keeps floats and field
   assert.deepEqual(await valuesOf(exact, "from", "to"), expected);
 });
 
-test("a read is retried like a GET, and an older hub gives a clear error", async ({connect, proxy}) => {
-  const problem = JSON.stringify({code: "not_found", detail: "no such route"});
-  const {url, requests} = await proxy((request, response) => {
-    return request.url.includes("/lost/") ? response.destroy() : response.writeHead(404).end(problem);
-  });
+test("a read is retried like a GET", async ({connect, proxy}) => {
+  const {url, requests} = await proxy((_, response) => response.destroy());
   const {state} = connect(url, {patienceMs: 0}).bob;
-  await assert.rejects(state.transact(tx => tx.read("key")), /does not support transactions; upgrade it/);
   await assert.rejects(state.transact(tx => tx.read("lost")), {name: "UnreachableError", mayHaveApplied: false});
   assert(requests.every(request => !request.headers["idempotency-key"]));
 });

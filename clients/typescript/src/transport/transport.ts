@@ -2,7 +2,7 @@ import {abortable, Liveness, Scope} from "../abort.js";
 import {Originals} from "../documents/originals.js";
 import {hasCode, HubError, MoaiFlowError, noteLostResponse} from "../errors.js";
 import type {JsonObject} from "../json.js";
-import {checkDuration, ConnectOptions, DEFAULT_TIMEOUT_MS, HubOptions} from "../options.js";
+import {checkDuration, DEFAULT_TIMEOUT_MS, HubOptions} from "../options.js";
 import type {HttpResponse} from "../platform/http.js";
 import {printable} from "../printable.js";
 import {Backoff} from "./backoff.js";
@@ -10,6 +10,7 @@ import {defaultEndpoints, Endpoint, parseEndpoints} from "./endpoint.js";
 import {Exchange} from "./exchange.js";
 import {Fault} from "./fault.js";
 import {FolderHub, openFolder} from "./folder.js";
+import {explainRefusal, isNotUnderstood} from "./hub-version.js";
 import {Positions} from "./positions.js";
 import {interpret} from "./response.js";
 import {Tokens} from "./tokens.js";
@@ -55,7 +56,7 @@ export class Transport {
   readonly timeoutMs: number;
   readonly patienceMs: number;
   readonly exactFloats: boolean;
-  readonly warnBeforeUnload: boolean|undefined;
+  readonly warnBeforeUnload: boolean;
   readonly originals: Originals;
   readonly warn: (message: string) => void;
   readonly positions = new Positions();
@@ -71,14 +72,14 @@ export class Transport {
   private readonly closers = new Set<() => Promise<void>>();
   private current: Endpoint;
 
-  constructor(urls: string|readonly string[]|undefined, options: ConnectOptions) {
+  constructor(urls: string|readonly string[]|undefined, options: HubOptions) {
     this.endpoints = urls === undefined ? defaultEndpoints() : parseEndpoints(urls);
     if (!this.endpoints[0]) throw new TypeError("the list of hubs is empty; pass at least one URL");
     this.current = this.endpoints[0];
     this.timeoutMs = checkDuration("timeoutMs", options.timeoutMs ?? DEFAULT_TIMEOUT_MS, 1);
     this.patienceMs = checkDuration("patienceMs", options.patienceMs ?? 30_000);
     this.exactFloats = options.exactFloats ?? false;
-    this.warnBeforeUnload = options.warnBeforeUnload;
+    this.warnBeforeUnload = options.warnBeforeUnload ?? true;
     this.originals = new Originals(this.exactFloats);
     const warn = options.onWarning ?? (message => console.warn(`moaiflow: ${message}`));
     this.warn = message => warn(printable(message));
@@ -184,9 +185,12 @@ export class Transport {
   async result(exchange: Exchange, response: HttpResponse, request: Request): Promise<JsonObject> {
     const text = await exchange.text(response, request.timeoutMs ?? this.timeoutMs);
     const {marker, exactFloats = this.exactFloats} = request;
+    const {endpoint, signal} = exchange;
+    const description = describe(endpoint, request);
     try {
-      return interpret(response, text, {request: describe(exchange.endpoint, request), marker, exactFloats});
+      return interpret(response, text, {request: description, marker, exactFloats});
     } catch (error) {
+      if (isNotUnderstood(error)) throw await abortable(explainRefusal(error, endpoint, description), signal);
       const isStranger = hasCode(error, "misdirected") || (error instanceof Fault && error.isPermanent);
       if (!this.folderHub || !isStranger) throw error;
       throw new Fault(new Error("another server has taken the hub's port"), {hadNoEffect: true});
