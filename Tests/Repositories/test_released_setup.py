@@ -73,7 +73,7 @@ class ReleasedSetupTests(WorkspaceTest):
         self.trust_codex()
         result = self.attempt(self.shop, "moai-flow", "doctor")
         self.assertEqual(result.status, 1)
-        self.assertRegex(result.output, r"GEMINI.md lacks our lines\s+.*run 'moai-flow init'")
+        self.assertIn("GEMINI.md lacks our lines; run 'moai-flow init'", result.output)
 
     def test_init_upgrades_the_entries_without_duplicates(self):
         shop = self.shop
