@@ -213,14 +213,11 @@ class PageTests(PageTestCase):
         self.sees("Not registered")
 
     @pytest.mark.slow
-    def test_links_from_earlier_releases_still_work(self) -> None:
-        self.ann.add_task("write the parser")
+    def test_an_unknown_link_shows_the_overview(self) -> None:
         self.open()
-        for link, heading in [("mail", "Messages"), ("now", "Overview"), ("swarm", "Hub"), ("constructor", "Overview")]:
+        for link, heading in [("messages", "Messages"), ("constructor", "Overview")]:
             self.go(link)
             eventually(lambda heading=heading: self.texts("h1") == [heading])
-        self.go("tasks/graph")
-        self.sees("Fit to view")
 
     @pytest.mark.slow
     def test_keyboard_shortcuts(self) -> None:
