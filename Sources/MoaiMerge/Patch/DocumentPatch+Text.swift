@@ -1,7 +1,7 @@
 package import MoaiCRDT
 
-// Converts between the two forms of a text's changes. The journal and new copies use parts of lines, so that an edit
-// costs what it changes. Programs and released clients see whole lines. Each conversion needs the old value.
+// Converts between the two forms of a text's changes. The journal and copies use parts of lines, so that an edit
+// costs what it changes. Programs see whole lines. Each conversion needs the old value.
 extension DocumentPatch {
   /// The unchanged bytes from which a text's changes are stored as parts of lines. Whole lines can be shown without
   /// the value, so short ones stay whole.

@@ -55,7 +55,7 @@ struct CharacterMerge {
     self.budget = budget
     start = run?.start ?? .new
     let stored = CharacterMerge.changes(from: texts.base, to: texts.stored, of: .stored, budget: budget)
-    // A released client sends a whole rewrite as one replacement, which is therefore compared again.
+    // A client may send a whole rewrite as one replacement, which is therefore compared again.
     let exact = run.flatMap { $0.splice.replacesSeveralWords ? nil : $0.splice }
     let written =
       exact.map { [Change($0, of: .written, in: texts.base)] }

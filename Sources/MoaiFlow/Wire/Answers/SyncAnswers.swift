@@ -20,9 +20,8 @@ extension SyncReport {
       discarded: try fields.list("discarded") { fields throws(WireError) in try Overwritten(answer: fields) },
       result: try fields.optionalObject("result").map { fields throws(WireError) in try StateReading(answer: fields) },
       revision: try fields.integer("revision"), duration: .milliseconds(try fields.integer("duration_ms")))
-    // Released hubs send neither.
-    if let json = fields.optional("copies") { copies = try JSONForm.list(Copy.form.form).read(json, fields.place) }
-    if let json = fields.optional("lost") { lost = try JSONForm.list(LostEdit.form.form).read(json, fields.place) }
+    copies = try fields.list("copies", Copy.form.read)
+    lost = try fields.list("lost", LostEdit.form.read)
   }
 }
 
