@@ -9,9 +9,9 @@ from collections.abc import Iterator
 
 
 @contextlib.contextmanager
-def serving(program: str, data: pathlib.Path) -> Iterator[str]:
+def serving(program: str, data: pathlib.Path, *options: str) -> Iterator[str]:
     """The URL of a hub on that folder; it has ended by itself when the block is over."""
-    command = [program, "serve", "--data", str(data), "--port", "0", "--log-level", "error"]
+    command = [program, "serve", "--data", str(data), "--port", "0", "--log-level", "error", *options]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as hub:
         assert hub.stdout
         try:

@@ -34,7 +34,7 @@ OPTIONS = ["--command", "sh agent.sh", "--check", "test -f agent.sh", "--budget"
 QUERIES = [
     ["tasks", "list"],
     ["runs", "list"],
-    ["attempts", "list"],
+    ["runs", "saved"],
     ["state", "get", "runner/budget/dollars/moai/landed"],
     *(["runs", command, run] for command in ("show", "log") for run in ("r1", "r2", "r3")),
 ]

@@ -38,11 +38,12 @@ class Servers:
     `disk`: the size of the first one's disk, as `mount` has it; who may not mount one skips the test.
     `wired`: they reach each other through lines that `cut_off` cuts.
     `host`: where they listen for hubs; another one is for a network namespace of the test's own.
+    `stored`: a folder with a `jetstream` folder, of which the first one gets a copy.
     """
 
     def __init__(
         self, count: int = 1, sync: str = "always", disk: str = "", accounts: str = ACCOUNTS, wired: bool = False,
-        payload: str = "8MB", host: str = "127.0.0.1",
+        payload: str = "8MB", host: str = "127.0.0.1", stored: pathlib.Path | None = None,
     ) -> None:
         self.folder = tempfile.TemporaryDirectory()
         self.disk = f"{self.folder.name}/0" if disk else ""
@@ -51,6 +52,8 @@ class Servers:
             mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={disk}", "moai", self.disk], check=False)
             if mounted.returncode:
                 raise unittest.SkipTest("SKIPPED: a small disk can only be mounted by root")
+        if stored:
+            shutil.copytree(stored / "jetstream", f"{self.folder.name}/0/jetstream")
         ports = free_ports(3 * count)
         self.ports, self.monitors, routes = ports[:count], ports[count : 2 * count], ports[2 * count :]
         self.processes = [None] * count
