@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 from impostor import answer, impostor, in_turn
-from moaiflow import Batch, Hub, HubError, Lease, NotTheHub, Unreachable
+from moaiflow import Batch, Hub, HubError, Lease, NotTheHub, Unreachable, __version__
 from moaiflow._core.models import _clocks
 from moaiflow._http.responses import _parse_retry_after
 from real_hub import eventually
@@ -343,13 +343,14 @@ class StreamTests(unittest.TestCase):
             answer(200, event("change", '{"changes": []}'), **STREAM),
             answer(200, page | {"more": True, "next": "ab-0-5-9-d"}),
             answer(422, {"code": "invalid", "detail": "is no page of this swarm", "field": "/since"}),
+            answer(200, {"status": "ok", "version": __version__}),
             answer(200, page | {"more": False, "cursor": "ab-9"}),
         ]
         with impostor(in_turn(*replies)) as server:
             news = hub(self, server.url, patience=10).swarm().state.follow()
             self.assertEqual([next(news).cursor for _ in range(2)], [None, "ab-9"])
             news.close()
-            self.assertEqual(["ab-0-5-9-d" in asked for asked in server.asked], [False, False, True, True])
+            self.assertEqual(["ab-0-5-9-d" in asked for asked in server.asked], [False, False, True, False, True])
 
 
 class SeveralHubsTests(unittest.TestCase):
