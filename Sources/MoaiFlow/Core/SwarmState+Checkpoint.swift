@@ -58,7 +58,7 @@ extension SwarmState {
     SavedTable(\.settings), SavedTable(\.agents), SavedTable(\.state), SavedTable(\.remembered),
     SavedTable(\.horizon), SavedTable(\.replicas), SavedTable(\.roster), SavedTable(\.tasks), SavedTable(\.mail),
     SavedTable(\.tasks.lost), SavedTable(\.proposals), SavedTable(\.roster.catchUps),
-    // Earlier versions can read a checkpoint that has none of them.
+    // A stored header does not count these tables if they are empty, and a replay must give the same header.
     SavedTable(\.remembered.spent, isCountedIfEmpty: false), SavedTable(\.reservations, isCountedIfEmpty: false),
     SavedTable(\.questions, isCountedIfEmpty: false), SavedTable(\.tasks.counter, isCountedIfEmpty: false),
     SavedTable(\.conflicts, isCountedIfEmpty: false), SavedTable(\.copies, isCountedIfEmpty: false),

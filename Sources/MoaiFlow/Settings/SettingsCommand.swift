@@ -86,7 +86,7 @@ extension SwarmSettings {
     writer.signed(limits.replicaIdleMilliseconds)
     writer.optional(retention.milliseconds)
     writer.optional(retention.entries)
-    // Left out where it is the usual one, as by versions that knew no other.
+    // Trailing fields that have their defaults are omitted.
     if topology != TopologyPlan() || limits.hasLaterFields { topology.encode(into: &writer) }
     guard limits.hasLaterFields else { return }
     writer.optional(limits.taskAgingMilliseconds)

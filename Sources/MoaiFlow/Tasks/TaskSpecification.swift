@@ -91,9 +91,9 @@ extension TaskSpecification {
 // MARK: - Binary form
 
 extension TaskSpecification {
-  /// Beside the rank of the priority: more stands at the end, which older versions do not know and refuse.
+  /// Set in the priority's byte if the title, the agent, the files and the approval follow.
   private static let moreFlag: UInt8 = 0x80
-  /// Set if ``tagged`` follows. Release 80292beb rejects it.
+  /// Set if ``tagged`` follows.
   private static let taggedFlag: UInt8 = 0x40
   private var hasMore: Bool { title != nil || agent != nil || !files.isEmpty || approval != nil }
 

@@ -35,8 +35,8 @@ import Testing
   }
 
   @Test func programsSeeWholeLines() throws {
-    for item in try #require(try Self.load("patches")["released"]?.arrayValue) {
-      #expect(try steps(item["patch"]).inWholeLines(on: item["old"]) == steps(item["released"]), "\(item)")
+    for item in try #require(try Self.load("patches")["whole_lines"]?.arrayValue) {
+      #expect(try steps(item["patch"]).inWholeLines(on: item["old"]) == steps(item["whole_lines"]), "\(item)")
     }
   }
 

@@ -53,9 +53,9 @@ def test_misfit(case) -> None:
     assert text(old) == text(side(case, "old"))
 
 
-@cases(PATCHES["released"])
+@cases(PATCHES["whole_lines"])
 def test_whole_line_form(case) -> None:
-    assert text(_line_patch(side(case, "old"), side(case, "patch"))) == text(case["released"])
+    assert text(_line_patch(side(case, "old"), side(case, "patch"))) == text(case["whole_lines"])
 
 
 @cases(PATCHES["moves"])

@@ -33,7 +33,7 @@ test("patches are found and applied as in the other clients", () => {
 });
 
 test("programs see text steps as lines", () => {
-  for (const each of released) assert.deepEqual(withLineSteps(each.old, each.patch), each.released, each.name);
+  for (const each of wholeLines) assert.deepEqual(withLineSteps(each.old, each.patch), each.whole_lines, each.name);
 });
 
 test("steps move past each other as in the other clients", () => {
