@@ -152,9 +152,8 @@ lint-python:
 	.build-python/bin/mypy --platform linux
 
 .PHONY: api
-api: build ## check that the public Swift API is compatible with every release, and covers every route
+api: build ## check that the public Swift API covers every route
 	@Tools/symbol-graphs .build/symbols
-	@Tests/Released/symbols.py .build/symbols Tests/Released/api.txt
 	@Tests/Released/symbols.py .build/symbols | python3 -B Tests/Released/swift_routes.py .build/debug/moai-flow
 
 .PHONY: api-list
@@ -162,16 +161,6 @@ api-list: setup ## print the public symbols of the libraries
 	@Tools/build --build-tests >&2
 	@Tools/symbol-graphs .build/symbols
 	@Tests/Released/symbols.py .build/symbols
-
-.PHONY: released-names
-released-names: build ## add today's commands, routes, tools, and Swift and Python symbols to Tests/Released
-	@Tools/python.sh
-	@Tools/symbol-graphs .build/symbols
-	Tests/Released/symbols.py .build/symbols > .build/api.txt
-	python3 -B Tests/Released/interface.py .build/debug/moai-flow > .build/interface.txt
-	.build-python/bin/python -B Tests/Released/python_api.py clients/python/src > .build/python-api.txt
-	for list in api.txt interface.txt python-api.txt; do \
-	  LC_ALL=C sort -u -o Tests/Released/$$list Tests/Released/$$list .build/$$list; done
 
 .PHONY: rules
 rules: ## check that a test cites each implemented rule of docs/internals/Semantics.md

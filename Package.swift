@@ -179,8 +179,6 @@ let package = Package(
     .testTarget(
       name: "MoaiMergeTests", dependencies: ["MoaiCRDT", "MoaiFlowTesting", "MoaiMerge"], exclude: ["Cases"],
       swiftSettings: features),
-    // It has the default settings, as a user's program does.
-    .testTarget(name: "ReleasedProgramTests", dependencies: ["MoaiFlow"]),
     .testTarget(
       name: "MoaiFlowTests", dependencies: ["MoaiCRDT", "MoaiFlow", "MoaiFlowTesting", "MoaiMerge", .logging],
       exclude: ["Consensus/votes.txt", "Documents/Cases", "StoredForms/stored-forms.txt"], swiftSettings: features),

@@ -29,7 +29,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          # The tests read the clients of earlier releases from the history.
+          # The tests read the docs and clients of the release from the history.
           fetch-depth: 0
       - uses: actions/setup-node@v7
         with:
@@ -58,7 +58,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          # The tests read the clients of earlier releases from the history.
+          # The tests read the docs and clients of the release from the history.
           fetch-depth: 0
       - uses: actions/setup-python@v7
         with:

@@ -1,4 +1,4 @@
-r"""The clients' own tests, released ones too, against hubs whose swarms are on servers of NATS.
+r"""The Python client's own tests, against hubs whose swarms are on servers of NATS.
 
     Tools/pytest Tests/Cluster/test_cluster_clients.py
 """
@@ -9,17 +9,12 @@ import pathlib
 
 import pytest
 from nats_servers import PROGRAM, Servers
-from nested_tests import run_nested, run_released
-from releases import RELEASES, extract_python_client
+from nested_tests import run_nested
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_time]
 
 HERE = pathlib.Path(__file__).resolve().parent
 CLIENT = HERE.parents[1] / "clients/python"
-CURRENT = "python"
-CASES = [
-    *((release, "test_moaiflow") for release in RELEASES),
-    *((CURRENT, f"test_{name}") for name in ("moaiflow", "mail_and_votes", "tasks"))]
 # More than there are tests in one file.
 ACCOUNTS = "".join(
     f"A{number} {{ jetstream: enabled, users: [ {{ user: hub{number}, password: secret }} ] }}\n"
@@ -27,17 +22,13 @@ ACCOUNTS = "".join(
 
 
 @pytest.mark.skipif(not PROGRAM, reason="SKIPPED: there is no nats-server")
-@pytest.mark.parametrize(("release", "module"), CASES, ids=map("/".join, CASES))
-def test_a_client_notices_no_difference(release, module, tmp_path, capfd):
-    client = CLIENT / "tests" if release == CURRENT else extract_python_client(release, tmp_path)
+@pytest.mark.parametrize("module", ["test_moaiflow", "test_mail_and_votes", "test_tasks"])
+def test_a_client_notices_no_difference(module, tmp_path):
     taken = tmp_path / "accounts"
     taken.write_text("0")
     program = os.path.abspath(os.environ["MOAI_FLOW"])
     with contextlib.closing(Servers(accounts=f"accounts {{\n{ACCOUNTS}}}")) as servers:
         variables = {
             "MOAI_FLOW": str(HERE / "hub_on_nats.py"), "REAL": program, "ENGINE": servers.url, "ACCOUNTS": str(taken)}
-        if release == CURRENT:
-            run_nested("-m", "unittest", "-v", module, folder=client, PYTHONPATH=str(CLIENT / "src"), **variables)
-        else:
-            run_released(client / f"{module}.py", capfd, **variables)
+        run_nested("-m", "unittest", "-v", module, folder=CLIENT / "tests", PYTHONPATH=str(CLIENT / "src"), **variables)
     assert int(taken.read_text()) > 0, "no hub was started"

@@ -1,61 +1,29 @@
-"""A released test gets exactly one more attempt."""
+"""A nested run hides no failure, no skip and no empty selection."""
 
-import contextlib
-import textwrap
 import unittest
-from types import SimpleNamespace
+from pathlib import Path
 
 import pytest
-from nested_tests import run_released
-
-# Leaves the output captured, so that these planned warnings do not appear in the suite's log.
-QUIET = SimpleNamespace(disabled=contextlib.nullcontext)
+from nested_tests import run_nested
 
 
-def sample(folder, failures, extra=""):
-    """Writes a test file whose test `test_a` fails this many times. Each test appends its name to the file `ran`."""
-    file = folder / "test_sample.py"
-    file.write_text(textwrap.dedent(f"""
-        import pathlib, unittest
-
-        def record(name):
-            with open("ran", "a") as ran:
-                print(name, file=ran)
-            return pathlib.Path("ran").read_text().split().count(name)
-
-        class Sample(unittest.TestCase):
-            def test_a(self):
-                assert record("a") > {failures}, "planned failure"
-
-            def test_ab(self):
-                record("ab")
-
-        class Other(unittest.TestCase):
-            {extra}
-
-            def test_c(self):
-                pass
-        """))
-    return file
+def run_sample(folder: Path, member: str) -> None:
+    (folder / "test_sample.py").write_text(f"import unittest\nclass Sample(unittest.TestCase):\n    {member}\n")
+    run_nested("-m", "unittest", "-v", "test_sample", folder=folder)
 
 
-@pytest.mark.parametrize(("failures", "ran"), [(0, "a ab"), (1, "a ab a")])
-def test_only_a_failed_test_runs_again(failures, ran, tmp_path, capsys):
-    run_released(sample(tmp_path, failures), QUIET)
-    assert (tmp_path / "ran").read_text().split() == ran.split()
-    assert ("planned failure" in capsys.readouterr().err) == bool(failures)
+def test_a_success_passes(tmp_path: Path) -> None:
+    run_sample(tmp_path, "def test_a(self): pass")
 
 
-def test_a_second_failure_counts(tmp_path):
-    with pytest.raises(AssertionError, match="planned failure"):
-        run_released(sample(tmp_path, 2), QUIET)
-
-
-def test_a_failed_fixture_is_not_hidden(tmp_path):
-    with pytest.raises(AssertionError, match="ZeroDivisionError"):
-        run_released(sample(tmp_path, 1, "setUpClass = classmethod(lambda cls: 1 / 0)"), QUIET)
-
-
-def test_a_skip_is_not_hidden(tmp_path):
-    with pytest.raises(unittest.SkipTest, match="no tool"):
-        run_released(sample(tmp_path, 1, "def setUp(self): self.skipTest('no tool')"), QUIET)
+@pytest.mark.parametrize(
+    ("member", "error", "text"),
+    [
+        ("def test_a(self): self.fail('planned failure')", AssertionError, "planned failure"),
+        ("def test_a(self): self.skipTest('no tool')", unittest.SkipTest, "no tool"),
+        ("pass", AssertionError, "Ran 0 tests"),
+    ],
+)
+def test_any_other_result_is_passed_on(member: str, error: type[Exception], text: str, tmp_path: Path) -> None:
+    with pytest.raises(error, match=text):
+        run_sample(tmp_path, member)

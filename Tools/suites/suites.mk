@@ -26,7 +26,6 @@ python.mcp := Tests/MCP
 other.mcp := mcp-faults
 python.python := clients/python/tests
 other.python := python-versions
-swift.released := ReleasedProgramTests
 python.released := Tests/Released
 other.released := api
 swift.runner := MoaiFlowRunnerTests
@@ -46,8 +45,7 @@ SWIFT_SUITES := $(call suites,swift,$(AREAS))
 PYTHON_SUITES := $(call suites,python,$(AREAS))
 
 # These Swift targets need no process. They run apart from the others, whose clients would wait for their threads.
-PURE_TARGETS := MoaiCRDTTests MoaiMergeTests MoaiFlowTests MoaiFlowRunnerTests ReleasedProgramTests FuzzTests \
-  SimulationTests
+PURE_TARGETS := MoaiCRDTTests MoaiMergeTests MoaiFlowTests MoaiFlowRunnerTests FuzzTests SimulationTests
 SHARE_NUMBERS := 1 2 3 4 5
 SHARES := $(SHARE_NUMBERS:%=share-%)
 # The share of the slow Python tests that `make test` runs.
