@@ -13,7 +13,7 @@ import {RealHub} from "./support/real-hub.js";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const DOCUMENTED_ADDRESS = "http://127.0.0.1:8420";
-const PAGES = {
+const MANUAL = {
   guide: "docs/start/TypeScriptQuickstart.md",
   resolution: "docs/state/ConflictResolution.md",
   plain: "docs/state/PlainKeys.md",
@@ -26,6 +26,8 @@ const PAGES = {
   older: "docs/reference/OlderReleases.md",
   readme: "clients/typescript/README.md"
 };
+// Tests/Released/test_released_docs.py passes the pages of the release.
+const PAGES = process.env.DOCS_PAGES ? JSON.parse(process.env.DOCS_PAGES) : MANUAL;
 
 describe("the installed package", {timeout: 600_000}, () => {
   let folder;

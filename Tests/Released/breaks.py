@@ -1,0 +1,53 @@
+"""The deliberate breaks of programs that follow the release's user docs. test_released_docs.py checks this list."""
+
+from typing import NamedTuple
+
+
+class Example(NamedTuple):
+    """The code blocks of one page and language that contain `call`. They must fail with an error that names it."""
+
+    page: str
+    language: str
+    call: str
+
+
+class Break(NamedTuple):
+    # One list item, table row or paragraph of the changelog has the upgrade step, with all these words.
+    words: tuple[str, ...]
+    examples: tuple[Example, ...] = ()
+
+
+OLDER_CALLS = "docs/reference/OlderReleases.md"
+
+BREAKS = [
+    # All clients
+    Break(("no fallbacks", "upgrade the hub")),
+    Break(
+        ("`state.update`", "`transact`"),
+        tuple(Example(OLDER_CALLS, language, "update") for language in ("python", "swift", "ts"))),
+    Break(
+        ("`Replica`", "`send_deltas`", "`announce`", "`rights`", "moai-flow replicas send"),
+        (Example(OLDER_CALLS, "swift", "replica"),)),
+    Break(("/events", "`version=2`", "upgrade")),
+    Break(("size limit", "`ValueError`", "`RangeError`")),
+    # Swift
+    Break(("`TypedCopy`", "`shared`")),
+    Break(("`package`",)),
+    Break(("`Entry.command`", "`ops: []`", "`patch`")),
+    Break(("`SwarmLimits()`", "8 MiB")),
+    # Python
+    Break(("plain handler", "`async def`")),
+    Break(("pickle",)),
+    Break(("`async`", "extra")),
+    # TypeScript
+    Break(("`warnBeforeUnload`", "`false`")),
+    Break(("`HubTransaction`", "`Transaction`")),
+    # MCP
+    Break(("`token`", "`cursor`", "`handle`")),
+    Break(("`state_get`", "`path")),
+    Break(("`condition_failed`", "`merge_conflict`")),
+    Break(("`agent_id`", "`keys`", "`worker`")),
+    # Command line
+    Break(("`attempts`", "`runs retry`", "`tasks requeue`", "`tasks retry`")),
+    Break(("`bench`", "`crash`", "`moai-flow-dev`")),
+]
