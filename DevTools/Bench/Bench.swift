@@ -10,7 +10,7 @@ struct Bench: AsyncParsableCommand {
       Suites: lattices (W1 to W7: resolve, merge, exchange), core (W8: apply, replay, open), changes (how costs grow with what \
       exists), journal (durable writes), json, typed (tokens in a typed document), hub (a hub over loopback; needs 12,000 open files), work \
       (tasks and heartbeats), votes (and topologies), cluster (durable writes on NATS; needs nats-server), all. Figures without a \
-      hub are medians of three rounds; docs/Performance.md says what was measured elsewhere. Take durable figures on an idle machine.
+      hub are medians of three rounds; docs/reference/Performance.md says what was measured elsewhere. Take durable figures on an idle machine.
 
       Example:
         moai-flow-dev bench lattices

@@ -10,7 +10,7 @@ struct NATSSurvey {
   /// Earlier ones lose acknowledged messages when a stream is compacted, whatever the setting.
   private static let version = [2, 15, 1]
   private static let remedy =
-    "set 'sync_interval: always' for JetStream, and allow this account to query that setting (docs/Cluster.md)"
+    "set 'sync_interval: always' for JetStream, and allow this account to query that setting (docs/operate/Cluster.md)"
   /// Milliseconds. Entries have the time of the server that leads, so after an election a lease may end by so much too early.
   private static let clockTolerance: Int64 = 1_000
   private static let now = SwarmOptions().wallMilliseconds

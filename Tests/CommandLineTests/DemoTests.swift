@@ -35,6 +35,6 @@ struct DemoTests {
   @Test func demoOptionsAreChecked() throws {
     try moai("demo", "--agents", "1").expectFailure(2, "--agents must be between 2 and 64")
     try moai("demo", "--engine", "postgres").expectFailure(2, "'postgres'")
-    try moai("demo", "--engine", "nats", "--keep").expectFailure(2, "docs/Cluster.md")
+    try moai("demo", "--engine", "nats", "--keep").expectFailure(2, "docs/operate/Cluster.md")
   }
 }

@@ -14,8 +14,8 @@ def words(page: Path) -> int:
 
 
 def pages(*, without: tuple[str, ...] = ()) -> list[Path]:
-    """The pages of the manual, including its indexes and forwards."""
-    left_out = {"changelog", "internals", *without}
+    """The pages of the manual, including its indexes."""
+    left_out = {"internals", *without}
     return [page for page in DOCS.rglob("*.md") if page.relative_to(DOCS).parts[0] not in left_out]
 
 

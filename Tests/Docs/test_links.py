@@ -87,15 +87,14 @@ class LinkTests(unittest.TestCase):
             for line, link in relative_links(page.read_text(encoding="utf-8")))
 
     def test_pages_named_in_sources_tools_and_tests_exist(self) -> None:
-        # The changelog names pages as they were called in each release.
         self.check(
             (file, line, path, ROOT / "README.md")
-            for file in tracked() if file != ROOT / "CHANGELOG.md"
+            for file in tracked()
             for line, path in matches(MANUAL_PATH, file.read_text(encoding="utf-8", errors="replace")))
 
     def test_an_index_lists_each_section_and_each_page(self) -> None:
         docs = ROOT / "docs"
-        sections = [path for path in docs.iterdir() if path.is_dir() and path.name not in ("changelog", "internals")]
+        sections = [path for path in docs.iterdir() if path.is_dir() and path.name != "internals"]
         contents = {docs: [section / "README.md" for section in sections]}
         contents |= {section: list(section.glob("*.md")) for section in sections}
         for folder, pages in contents.items():

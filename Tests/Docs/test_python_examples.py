@@ -18,7 +18,7 @@ from real_hub import RealHub  # noqa: E402
 
 REFERENCE = "reference/Python.md"
 PAGES = [
-    REFERENCE, "reference/Guarantees.md", "reference/HTTP.md", "reference/OlderReleases.md",
+    REFERENCE, "reference/Guarantees.md", "reference/HTTP.md",
     "reference/Performance.md", "start/Install.md", "state/ConflictResolution.md", "state/Copies.md", "state/Merge.md",
     "state/Offline.md", "state/PlainKeys.md", "state/Schemas.md", "state/Sync.md", "state/Transactions.md",
     "state/TypedDocuments.md", "work/Workers.md", "coding-agents/Dashboard.md", "operate/Cluster.md", "operate/Hub.md",

@@ -3,7 +3,7 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
-/// The examples of docs/state/Merge.md in page order, and of `update` in docs/reference/OlderReleases.md.
+/// The examples of docs/state/Merge.md, in page order.
 @Suite struct DocumentsGuideTests: PageExamples {
   let scratch = ScratchFolder()
 
@@ -24,15 +24,6 @@ import Testing
     try await bob.state.edit("plan", [.append("ship", to: "/steps"), .increment("/calls")])
     print(try await swarm.state.read("plan", path: "/steps")?.value ?? .null)  // ["design","build","test","ship"]
     // example ends
-
-    // example begins
-    try await alice.state.update("backoff") { backoff in
-      let seconds: Int64 = backoff?["seconds"]?.intValue ?? 1
-      return ["seconds": .int(seconds * 2)]
-    }
-    // example ends
-    let backoff = try await swarm.state.read("backoff")
-    #expect(backoff?.value["seconds"]?.intValue == 2)
 
     // example begins
     do {

@@ -8,7 +8,7 @@ import Testing
   @Test(arguments: [
     "start/PythonQuickstart.md", "start/SwiftQuickstart.md", "state/ConflictResolution.md", "state/Copies.md",
     "state/History.md", "state/Merge.md", "state/Offline.md", "state/PlainKeys.md", "state/Sync.md",
-    "state/TypedDocuments.md", "work/Votes.md", "reference/OlderReleases.md", "reference/Swift.md", "../README.md",
+    "state/TypedDocuments.md", "work/Votes.md", "reference/Swift.md", "../README.md",
   ])
   func everySwiftBlockIsATestedExample(page: String) throws {
     var examples: Set<String> = []

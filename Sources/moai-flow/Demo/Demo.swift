@@ -48,7 +48,7 @@ struct Demo: AsyncParsableCommand {
     guard (0.5...600).contains(seconds) else { throw ValidationError("--seconds must be between 0.5 and 600") }
     guard engine == .sqlite || !keep else {
       throw ValidationError(
-        "--keep cannot be combined with --engine nats; to run a cluster that you can keep, see docs/Cluster.md")
+        "--keep cannot be combined with --engine nats; to run a cluster that you can keep, see docs/operate/Cluster.md")
     }
   }
 

@@ -65,7 +65,7 @@ extension TokenFile {
   var wayBack: String {
     """
     to turn authentication off, delete \(path) and restart the hub (its process ID is in swarms.lock in the data \
-    folder); for a cluster, see docs/Security.md
+    folder); for a cluster, see docs/operate/Security.md
     """
   }
 

@@ -9,7 +9,7 @@ struct TokenTrust: AsyncParsableCommand {
     abstract: "Accept the tokens that an application signs.",
     discussion: """
       Registers an issuer of JWTs, and prints its id. To remove the issuer, pass that id to 'moai-flow token revoke'. \
-      See docs/Logins.md.
+      See docs/operate/Logins.md.
 
       Example:
         moai-flow token trust issuer.pub --audience hub.example.org
