@@ -3,7 +3,7 @@ import MoaiFlow
 import MoaiFlowSQLite
 import Testing
 
-/// The example of docs/state/Offline.md.
+/// The examples of docs/state/Offline.md.
 @Suite struct OfflineTests: PageExamples {
   let scratch = ScratchFolder()
 
@@ -19,6 +19,9 @@ import Testing
     print(notes.status.unsavedEdits)  // 0
     try await notes.close()
     // example ends
+
+    let stored = try await swarm.state.read("notes")
+    #expect(stored?.value == ["bird": "heron"])
     try await swarm.close()
   }
 }
