@@ -26,10 +26,14 @@ from hub import serving
 
 PROGRAM = os.environ.get("MOAI_FLOW", ".build/debug/moai-flow")
 STATES = sorted(folder for folder in pathlib.Path(__file__).parent.iterdir() if (folder / "says.json").exists())
+# The samples show these entries of the log as a tick.
+NAMED_TICKS = {"failed_check", "prune_questions", "claim_notification", "sweep_agents"}
 
 
 def difference(then: Any, now: Any, place: str = "") -> str | None:
     """The first thing that was said then and is not said now. New fields may come."""
+    if then == {"tick": True} and isinstance(now, dict) and now.keys() & NAMED_TICKS:
+        return None
     if isinstance(then, dict) and isinstance(now, dict):
         for name, value in then.items():
             # The samples show an empty `ops` in each document write, where it says nothing.

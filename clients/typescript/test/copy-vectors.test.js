@@ -21,7 +21,7 @@ import {fromWire, toWire} from "../dist/wire.js";
 const load = async name =>
     parse(await readFile(new URL(`../../../Tests/CopyVectors/${name}`, import.meta.url), "utf8"));
 const onWire = message => parse(stringify(toWire(message)));
-const {diffs, applies, misfits, released, moves} = await load("patches.json");
+const {diffs, applies, misfits, whole_lines: wholeLines, moves} = await load("patches.json");
 const {scripts} = await load("copies.json");
 
 test("patches are found and applied as in the other clients", () => {
