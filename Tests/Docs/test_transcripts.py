@@ -59,8 +59,6 @@ PROJECT_FILES = {
     "src/cart.py": "def total(prices):\n    return sum(prices)\n",
     "src/checkout.py": "from cart import total\n",
 }
-# The program passes these commands on to the developer tools, which describe their options.
-PASSED_ON = {"bench", "crash"}
 
 # Text that differs between runs. Later commands may repeat what REUSABLE matched.
 REUSABLE = [r"\b(?:[0-9a-f]{64}|[0-9a-f]{32}|[0-9a-f]{16})\b", r"\b(?:127\.0\.0\.1|localhost):\d+"]
@@ -373,10 +371,10 @@ def transcript_faults(text: str, updates: list[tuple[Step, list[str]]] | None = 
 
 
 @functools.cache
-def described(*command: str) -> dict | None:
+def described() -> dict:
     dump = subprocess.run(
-        [program(), *command, "--experimental-dump-help"], capture_output=True, text=True, timeout=30, check=False)
-    return json.loads(dump.stdout)["command"] if dump.returncode == 0 else None
+        [program(), "--experimental-dump-help"], capture_output=True, text=True, timeout=30, check=True)
+    return json.loads(dump.stdout)["command"]
 
 
 def invocations(block: list[tuple[int, str]]) -> Iterator[tuple[int, list[str]]]:
@@ -408,10 +406,6 @@ def invocations(block: list[tuple[int, str]]) -> Iterator[tuple[int, list[str]]]
 def usage_fault(words: list[str]) -> str | None:
     """Names a command or an option that the program does not have."""
     command = described()
-    if words and words[0] in PASSED_ON:
-        command, words = described(words[0]), words[1:]
-        if command is None:  # The developer tools are not installed beside this binary.
-            return None
     options = {"--generate-completion-script"}
     while True:
         options |= {
