@@ -63,18 +63,18 @@ struct ReplicasSendTests {
     try moai("replicas", "close", id, "--swarm", "research").expectSuccess()
     try FileManager.default.copyItem(atPath: replica, toPath: replica + "-copy")
     for (path, sent) in [(replica, 2), (replica + "-copy", 0)] as [(String, Int64)] {
-      let answer = try moai("replicas", "send", path, "--json")
+      let answer = try moai("replicas", "send", path, "--swarm", "research", "--json")
       let report = try JSONParser().parse(answer.output)
       #expect(answer.status == 1 && answer.errors.contains("the swarm refused 1 write"), "\(answer.errors)")
       #expect(report["sent"] == .int(sent) && report["agent_id"] == "cid" && report["swarm"] == "research")
       #expect(report["refused"] == [kept] && report["doubtful"] == [] && report["unsent"] == [])
     }
     try moai("state", "get", "budget", "--swarm", "research").expectSuccess("5\n")
-    let lines = try moai("replicas", "send", replica).lines.map { try JSONParser().parse($0) }
+    let lines = try moai("replicas", "send", replica, "--swarm", "research").lines.map { try JSONParser().parse($0) }
     #expect(lines.map { $0["status"] } == ["refused"] && lines.first?["delta"] == kept["delta"])
     let number = try #require(kept["delta"]?["n"]?.intValue)
     try moai("replicas", "resolve", id, "\(number)", "--swarm", "research").expectSuccess()
-    let last = try moai("replicas", "send", replica)
+    let last = try moai("replicas", "send", replica, "--swarm", "research")
     #expect(last.status == 0 && last.output == "" && last.errors == "sent 0 writes of cid to swarm research\n")
     #expect(try files(in: replica) == before)
   }
@@ -142,16 +142,15 @@ struct ReplicasSendTests {
     try expectRefusal(of: replica + "-copy", 2, "is the store of a copy")
   }
 
-  @Test("a folder of another swarm or agent is refused, unless --swarm confirms a swarm of the same name")
+  @Test("a folder of another swarm or agent is refused, unless --swarm confirms the swarm")
   func anotherSwarm() throws {
     try FileManager.default.copyItem(atPath: Self.released + "/0.2.0/replica", toPath: replica)
     try moai("state", "incr", "other").expectSuccess()
-    try moai("replicas", "send", replica, "--swarm", "default").expectFailure(2, "belongs to the swarm research")
     try moai("replicas", "send", replica, "--agent", "bob").expectFailure(2, "belongs to the agent cid")
-    try moai("replicas", "send", replica).expectFailure(1, "research")
+    try moai("replicas", "send", replica, "--swarm", "research").expectFailure(1, "research")
     try moai("swarms", "create", "research").expectSuccess()
-    try moai("replicas", "send", replica).expectFailure(2, "another swarm named research")
-    try moai("replicas", "list", "--swarm", "research").expectSuccess("")
+    try moai("replicas", "send", replica).expectFailure(2, "the swarm default does not know the replica")
+    try moai("replicas", "list").expectSuccess("")
     _ = try moai("replicas", "send", replica, "--swarm", "research")
     #expect(try moai("state", "get", "letters", "--swarm", "research").output.contains("unsent"))
   }

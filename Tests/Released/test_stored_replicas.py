@@ -34,8 +34,10 @@ def test_the_unsent_writes_arrive_once(sample: Path, tmp_path: Path) -> None:
 
     before = values()
     assert before["budget"] == 6 and "letters" not in before
+    # The folder names the swarm `default`, although it has exchanged with `research`.
+    assert not run("replicas", "send", replica, status=2)
     for folder, count in ((replica, 2), (replica, 0), (second_copy, 0)):
-        report = json.loads(run("replicas", "send", folder, "--json", status=1))
+        report = json.loads(run("replicas", "send", folder, "--swarm", "research", "--json", status=1))
         assert (report["sent"], report["doubtful"], report["unsent"]) == (count, [], [])
         assert [write["code"] for write in report["refused"]] == ["type_mismatch"]
         assert values() == before | {"budget": 5, "letters": {"state": "unsent"}}

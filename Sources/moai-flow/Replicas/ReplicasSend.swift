@@ -8,8 +8,8 @@ struct ReplicasSend: SwarmCommand {
     commandName: "send",
     abstract: "Upload the unsent writes of a replica folder.",
     discussion: """
-      Sends the writes in order, as the folder's agent and to the folder's swarm. The folder is not changed. You can \
-      repeat the command, and each write counts once.
+      Sends the writes in order, as the folder's agent, to the swarm that the folder or --swarm names. The folder is \
+      not changed. You can repeat the command, and each write counts once.
 
       Each write that has not arrived is printed as one line of JSON, with its content and a status. It is 'refused' \
       if a rule rejected it, 'unsent' if the upload stopped before it, and 'doubtful' if the folder is so old a copy \
@@ -30,19 +30,21 @@ struct ReplicasSend: SwarmCommand {
 
   func run() async throws {
     let replica = try await read()
-    try requireNames(of: replica)
-    let report = try await target.writingSwarm(replica.swarm) { swarm in
+    try requireAgent(of: replica)
+    // A replica could exchange with any swarm, so its folder may name the default swarm and belong to another.
+    let name = TargetOptions.value(target.swarm, or: "MOAI_FLOW_SWARM") == nil ? replica.swarm : try target.swarmName()
+    let report = try await target.writingSwarm(name) { swarm in
       if target.swarm == nil, try await ReplicaUpload.isStranger(replica, to: swarm) {
         throw Failure(
           .usage,
           """
-          \(folder) belongs to another swarm named \(replica.swarm), or this one was restored from a backup; choose \
-          the right one with --data or --hub, or add '--swarm \(replica.swarm)' to send the writes here
+          the swarm \(name) does not know the replica in \(folder); name its swarm with --swarm, which also confirms \
+          a swarm that was restored from a backup
           """)
       }
       return try await ReplicaUpload.send(replica, to: swarm)
     }
-    try write(report, of: replica)
+    try write(report, of: replica, in: name)
     if let failure = report.shortfall { throw failure }
   }
 
@@ -66,24 +68,18 @@ struct ReplicasSend: SwarmCommand {
     }
   }
 
-  private func requireNames(of replica: ReplicaFolder) throws(Failure) {
-    if TargetOptions.value(target.swarm, or: "MOAI_FLOW_SWARM") != nil, case let named = try target.swarmName(),
-      named != replica.swarm
-    {
-      throw Failure(
-        .usage, "\(folder) belongs to the swarm \(replica.swarm), not \(named); pass '--swarm \(replica.swarm)'")
-    }
+  private func requireAgent(of replica: ReplicaFolder) throws(Failure) {
     if target.agent != nil || target.attemptRights != nil, let named = try target.agentName(), named != replica.agent {
       throw Failure(.usage, "\(folder) belongs to the agent \(replica.agent), so \(named) cannot send its writes")
     }
   }
 
-  private func write(_ report: ReplicaUpload.Report, of replica: ReplicaFolder) throws(Failure) {
+  private func write(_ report: ReplicaUpload.Report, of replica: ReplicaFolder, in swarm: SwarmName) throws(Failure) {
     if output.json {
       var rights = WireFields()
       for (key, right) in report.rights { rights.add(key.name, right.json) }
       return try output.write([
-        "agent_id": .string(replica.agent.name), "swarm": .string(replica.swarm.name),
+        "agent_id": .string(replica.agent.name), "swarm": .string(swarm.name),
         "replica": StateValue(report.replica.description), "sent": .int(Int64(report.sent)),
         "refused": .array(report.refused.map(\.json)), "more_refused": .int(Int64(report.moreRefused)),
         "doubtful": .array(report.doubtful.map(\.json)), "unsent": .array(report.unsent.map(\.json)),
@@ -98,12 +94,12 @@ struct ReplicasSend: SwarmCommand {
     }
     for delta in report.doubtful { try output.write(["status": "doubtful", "delta": delta.json]) }
     for delta in report.unsent { try output.write(["status": "unsent", "delta": delta.json]) }
-    Terminal.note("sent \(writes(report.sent)) of \(replica.agent) to swarm \(replica.swarm)")
+    Terminal.note("sent \(writes(report.sent)) of \(replica.agent) to swarm \(swarm)")
     guard !report.rights.isEmpty else { return }
     Terminal.note(
       """
       the replica still reserves a part of \(report.rights.keys.sorted().map(\.description).joined(separator: ", ")); \
-      release it with 'moai-flow replicas close \(report.replica) --swarm \(replica.swarm)'
+      release it with 'moai-flow replicas close \(report.replica) --swarm \(swarm)'
       """)
   }
 }

@@ -126,7 +126,7 @@ import Testing
   }
 
   /// A swarm of the core alone, with the removal in it that concerns what is to come.
-  private func swarm(_ removal: KeyWrite, version: UInt64 = 1) throws -> (CoreHarness, ReplicaDelta) {
+  private func swarm(_ removal: KeyWrite, rules: EntryRules = .current) throws -> (CoreHarness, ReplicaDelta) {
     var harness = CoreHarness()
     func delta(_ replica: UInt64, _ writes: [KeyWrite], seen: [(ReplicaID, UInt64)] = []) -> ReplicaDelta {
       ReplicaDelta(
@@ -135,7 +135,7 @@ import Testing
     }
     let late = delta(0xA, [KeyWrite(key: try StateKey("s"), content: .operations([.add("x"), .add("y")]))])
     let early = delta(0xB, [removal], seen: [(ReplicaID(0xA), late.last)])
-    harness.apply(.replica(.delta(early)), by: "bob", version: version)
+    harness.apply(.replica(.delta(early)), by: "bob", rules: rules)
     return (harness, late)
   }
 
@@ -165,7 +165,7 @@ import Testing
   @Test("§10.1 removals that were stored before there was this rule do what they did then")
   func older() throws {
     var (harness, late) = try swarm(
-      KeyWrite(key: StateKey("s"), content: .operations([.remove("x")])), version: 0)
+      KeyWrite(key: StateKey("s"), content: .operations([.remove("x")])), rules: [])
     harness.apply(.replica(.delta(late)), by: "alice")
     #expect(harness.value("s") == ["x", "y"])
     #expect(harness.replayed().fingerprint == harness.core.fingerprint)
