@@ -87,9 +87,12 @@ struct SQLiteReplicaStoreTests {
       var stored = 0
       var failure: JournalError?
       while failure == nil, stored < 1_000 {
-        let next = record(stored)
-        failure = await refusal { try await store.commit([next]) }
-        if failure == nil { stored += 1 }
+        do throws(JournalError) {
+          try await store.commit([record(stored)])
+          stored += 1
+        } catch {
+          failure = error
+        }
       }
       guard case .full? = failure else {
         Issue.record("\(String(describing: failure))")

@@ -1,5 +1,5 @@
 import MoaiCRDT
-import MoaiFlow
+package import MoaiFlow
 import Synchronization
 
 /// Short forms of lease tokens and cursors, which models copy more reliably than the long ones.
@@ -9,8 +9,10 @@ import Synchronization
 ///
 /// The handle of a token or a plain cursor is the same value with only the last four digits of its epoch, so it needs no
 /// state. It is expanded before the swarm sees it, so the swarm checks the lease as it does for any token.
-struct MCPHandles: Sendable {
+package struct MCPHandles: Sendable {
   let epoch: Epoch
+
+  package init(epoch: Epoch) { self.epoch = epoch }
 
   /// `L57-a3f1` for a reservation, `L57.8-a3f1` or `L57.8.2-a3f1` for a task. A task from before a restore has no short form.
   func handle(for token: LeaseToken) -> String {
@@ -24,7 +26,7 @@ struct MCPHandles: Sendable {
   /// The token or cursor of a handle. Any other text is returned as it is.
   ///
   /// A handle from another epoch expands to a value of an epoch that no swarm has, so it is rejected as the original would be.
-  func expanding(_ text: String) -> String {
+  package func expanding(_ text: String) -> String {
     let parts = text.dropFirst().split(separator: "-", omittingEmptySubsequences: false)
     guard parts.count == 2, parts[1].utf8.count == 4, let digits = UInt64(parts[1], radix: 16) else { return text }
     let epoch = text.hasSuffix(suffix) ? epoch : Epoch(digits)

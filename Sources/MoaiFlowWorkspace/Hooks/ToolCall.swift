@@ -90,7 +90,7 @@ extension HookInput {
   package enum Holder: Equatable, Sendable {
     case agent(AgentID)
     /// A claim's response names no agent, but the swarm knows who holds this lease.
-    case ofLease(LeaseToken)
+    case ofLease(handle: String)
   }
 
   package var holderInResponse: Holder? {
@@ -98,9 +98,9 @@ extension HookInput {
     guard tool.hasSuffix("reserve") || tool.hasSuffix("task_claim") else { return nil }
     func holder(in value: StateValue, depth: Int) -> Holder? {
       guard depth < 8 else { return nil }
-      if value["token"] != nil { return value["agent_id"]?.stringValue.flatMap { try? .agent(AgentID($0)) } }
+      if value["handle"] != nil { return value["agent_id"]?.stringValue.flatMap { try? .agent(AgentID($0)) } }
       if let tasks = value["tasks"]?.arrayValue {
-        return tasks.first?["lease"]?["token"]?.stringValue.flatMap { LeaseToken($0) }.map { .ofLease($0) }
+        return tasks.first?["lease"]?["handle"]?.stringValue.map { .ofLease(handle: $0) }
       }
       // Clients wrap the response in their own objects, and often pass it as text.
       let inner =

@@ -1,6 +1,7 @@
 import Foundation
 import MoaiCRDT
 import MoaiFlow
+import MoaiFlowHub
 import MoaiFlowWorkspace
 
 /// The hook after every tool call. It records the call as activity, reports reserved files that a shell command changed,
@@ -30,9 +31,13 @@ struct AfterTool {
     switch session.input.holderInResponse {
     case nil: return nil
     case .agent(let agent): return agent
-    case .ofLease(let token):
-      let lease = try await session.target.readingSwarm { try await $0.tasks.status(of: token.task)?.record.lease }
-      return lease?.revision == token.revision ? lease?.agent : nil
+    case .ofLease(let handle):
+      return try await session.target.readingSwarm { swarm in
+        let handles = MCPHandles(epoch: try await swarm.status().epoch)
+        guard let token = LeaseToken(handles.expanding(handle)) else { return nil }
+        let lease = try await swarm.tasks.status(of: token.task)?.record.lease
+        return lease?.revision == token.revision ? lease?.agent : nil
+      }
     }
   }
 

@@ -50,7 +50,7 @@ struct SessionStart {
     guard !held.isEmpty else { return nil }
     let names = held.map(\.request.summary).joined(separator: ", ")
     let shown = names.count > 500 ? String(names.prefix(500)) + "…" : names
-    return "You have reserved \(shown); release what you do not need any more. reservations_list shows the tokens."
+    return "You have reserved \(shown); release what you do not need any more. reservations_list shows the handles."
   }
 
   private static func overview(of swarm: any SwarmTarget) async throws -> String {

@@ -32,7 +32,7 @@ import Testing
     #expect(harness.replayed().fingerprint == harness.core.fingerprint)
   }
 
-  @Test("§4.1 a change puts the end off, an unchanged write of an earlier release does not")
+  @Test("§4.1 a change puts the end off, and an unchanged write without the rule for renewals does not")
   func putOff() throws {
     var harness = harness()
     try harness.write("tmp/a", .assign("x"))
@@ -41,7 +41,8 @@ import Testing
     harness.now += 600
     harness.apply(.journal(.tick), by: "journal")
     #expect(harness.value("tmp/a") == "y")
-    try harness.write("tmp/a", .assign("y"))
+    let unchanged = KeyWrite(key: try StateKey("tmp/a"), content: .operations([.assign("y")]))
+    harness.apply(.state(.write([unchanged])), by: "alice", rules: .current.subtracting(.renewsKeys))
     harness.now += 400
     harness.apply(.journal(.tick), by: "journal")
     #expect(harness.value("tmp/a") == nil)

@@ -42,7 +42,7 @@ import Testing
     #expect(result.overwrote == [])
   }
 
-  @Test("§4.4 overwrote names whose newer writes are replaced, not the writer's own, and not equal values")
+  @Test("§4.4 overwrote names whose newer writes are replaced, also the writer's own, but not equal values")
   func overwrote() throws {
     var harness = CoreHarness()
     try harness.write("m", .value(["f": 1, "g": 1]), by: "alice", type: .map)
@@ -50,7 +50,9 @@ import Testing
     try harness.write("m", .put("g", 2), by: "carol")
     let result = try harness.write("m", .value(["f": 3, "g": 3]), by: "alice", base: 1)
     #expect(result.overwrote == [try overwritten("bob", 2), try overwritten("carol", 3)])
-    #expect(try harness.write("m", .put("f", 4), by: "bob", base: 1).overwrote == [try overwritten("alice", 4)])
+    #expect(
+      try harness.write("m", .put("f", 4), by: "bob", base: 1).overwrote
+        == [try overwritten("bob", 2), try overwritten("alice", 4)])
 
     try harness.write("r", .assign("x"), by: "bob")
     #expect(try harness.write("r", .assign("x"), by: "carol", base: 0).overwrote == [])

@@ -26,7 +26,11 @@ import Testing
     let journal = bench.journal
     let entries = try await journal.read(after: try await journal.horizon(), entryLimit: .max, byteLimit: .max)
     return try entries.compactMap { entry in
-      if case .journal(let command) = try Entry(decoding: entry.payload).command { command } else { nil }
+      switch try Entry(decoding: entry.payload).action {
+      case .command(.journal(let command)): command
+      case .erasure(let erasure): .trim(to: erasure.horizon)
+      default: nil
+      }
     }
   }
 

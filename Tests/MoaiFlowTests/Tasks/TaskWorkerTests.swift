@@ -16,7 +16,7 @@ import Testing
   }
 
   private final class Network: ForwardingConnection {
-    enum State { case up, down, restarting, losingResponses, hanging, denying, old }
+    enum State { case up, down, restarting, losingResponses, hanging, denying }
     let base: any SwarmConnection
     let failures = Log<State>()
     /// The paths of the requests about tasks.
@@ -34,14 +34,13 @@ import Testing
       let request = try? operation.request()
       if let request, request.path.first == "tasks" { paths.add(request.path.joined(separator: "/")) }
       switch before {
-      case .old where request?.body?["claim"] != nil: throw .invalid(field: "/claim", "there is no such field here")
       case .down: throw .unreachable("down")
       case .restarting: throw .closed
       case .denying: throw .denied("revoked")
       case .hanging:
         try? await ManualClock().sleep(for: .seconds(1))
         throw .cancelled
-      case .up, .losingResponses, .old:
+      case .up, .losingResponses:
         let value = try await base.run(operation)
         if state.withLock({ $0 == .losingResponses }) { throw .outcomeUnknown("lost") }
         return value
@@ -252,13 +251,11 @@ import Testing
     #expect(try await record(task).attempt == (stops ? 0 : 1))
   }
 
-  @Test(arguments: [false, true])
-  func aTaskCostsOneRequestUnlessTheHubIsOld(isOld: Bool) async throws {
+  @Test func aTaskCostsOneRequest() async throws {
     for number in 1...5 { try await alice.add(payload: number) }
-    if isOld { network.become(.old) }
     try await bob.work(on: Int.self, untilEmpty: true, options: options) { _, _ in }
-    #expect(network.paths.all.count { $0 == "tasks/complete" } == (isOld ? 1 : 5))
-    #expect(network.paths.all.count { $0 == "tasks/claim" } == (isOld ? 6 : 2))
+    #expect(network.paths.all.count { $0 == "tasks/complete" } == 5)
+    #expect(network.paths.all.count { $0 == "tasks/claim" } == 2)
     #expect(try await swarm.tasks.list(in: .completed).tasks.count == 5)
     #expect(errors.all.isEmpty)
   }
