@@ -5,7 +5,7 @@
 package struct TableLimits: Sendable {
   /// Tasks that have not been completed or cancelled. Raising it costs what their payloads take.
   package var tasks = 1_000_000
-  /// The finished tasks that entries before version 5 keep. Later entries follow ``TaskRetention``.
+  /// The finished tasks that an entry without ``EntryRules/expiresTasksBySetting`` keeps.
   package var endedTasks = 10_000
   /// Leases that stay known of those that an agent has lost, the newest. Raising it tells more to one who comes back late, and costs
   /// some 80 bytes for each.

@@ -63,7 +63,6 @@ enum GossipMessage: Sendable, Hashable {
     case .sync(let message):
       writer.byte(5)
       message.encode(into: &writer)
-    // This is a separate message, so that hubs that do not know it can still decode the heartbeats.
     case .vouchings(let vouchings):
       writer.byte(6)
       writer.count(vouchings.count)

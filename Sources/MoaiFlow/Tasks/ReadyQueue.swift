@@ -133,7 +133,7 @@ struct Claimant: Sendable {
 
 /// The order in which ready tasks are claimed (rule §9.2).
 struct ClaimOrder: Sendable {
-  /// The order of claim entries of version 0.
+  /// The order of claims without ``EntryRules/agesTasksBySetting``.
   static let original = ClaimOrder(agingMilliseconds: 60_000)
 
   /// How long a task waits before it counts as one priority higher. Nil: a higher priority always comes first.

@@ -344,7 +344,7 @@ struct TaskTable: Sendable {
     if tasks[task]?.state.isFinal == false { settle(task, moment, &deadlines) }
   }
 
-  /// The retention of entries before version 5.
+  /// The retention of entries without ``EntryRules/expiresTasksBySetting``.
   mutating func forgetBeyondFixedLimit() {
     while ends.settled > limits.endedTasks, let oldest = ends.popOldest(in: tasks) { forget(oldest) }
   }

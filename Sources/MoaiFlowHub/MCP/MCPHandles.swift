@@ -95,11 +95,14 @@ extension MCPToolCall {
       guard let object = value.objectValue else { return value }
       // Values that agents wrote are not changed.
       let fields = object.fields.map { MCPBudget.free.contains($0.name) ? $0 : .init($0.name, visit($0.value)) }
-      guard let token = object["token"]?.stringValue.flatMap(LeaseToken.init) else {
-        return .object(StateObject(ascending: fields))
+      func handle(_ name: UTF8String) -> StateValue? {
+        object[name]?.stringValue.flatMap(LeaseToken.init).map { StateValue(handles.handle(for: $0)) }
       }
-      let handle = StateValue(handles.handle(for: token))
-      return .object(StateObject(ascending: fields).removing("token").setting("handle", to: handle))
+      var visited = StateObject(ascending: fields)
+      if let handle = handle("token") { visited = visited.removing("token").setting("handle", to: handle) }
+      // A reservation names the lease that it ends with.
+      if let lease = handle("lease") { visited = visited.setting("lease", to: lease) }
+      return .object(visited)
     }
     let visited = visit(.object(response)).objectValue ?? response
     guard tool.continuesFromCursor, response["next"]?.stringValue == nil,

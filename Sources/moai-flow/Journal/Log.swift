@@ -171,7 +171,6 @@ private struct LogPrinter {
     }
     let claimed = entry["outcome"]?["task"]?["claimed"]?.arrayValue?.compactMap { $0["id"]?.stringValue } ?? []
     if !claimed.isEmpty { summary = "claim task " + claimed.map { numbers[$0] ?? $0 }.joined(separator: ", ") }
-    if summary == "tick", text("agent_id") == AgentID.operator.description { summary = "send a notification" }
     let outcome = text("became") == "applied" || !claimed.isEmpty ? "" : Terminal.dimmed("  (\(text("became")))")
     try Terminal.write("\(Terminal.dimmed("\(revision)  \(time)"))  \(text("agent_id"))  \(summary)\(outcome)")
   }

@@ -283,6 +283,8 @@ final class SimulatedWorld: Sendable {
     // Late answers to full syncs are writes too.
     await clock.pass(5_000)
     await uploadAllFolders()
+    // The other hubs must have read the last upload before a poller asks them.
+    if hosts.count > 1 { await clock.pass(1_000) }
     for poller in pollers {
       if !(await poller.poll(SplitMix64(seed: 1), isPatient: true)) {
         log.violation("§5.3", "\(poller.name) does not come to the end of the changes")
