@@ -125,7 +125,9 @@ class RunnerScenarios(RunnerSupport):
         expensive.output_tokens = 100_000
         three.respond(expensive)
         self.wait_for("Continue with $1.00 more?")
-        self.assertIn("y = 1", self.machine.moai("runs", "show", "three"))
+        saved = json.loads(self.machine.moai("runs", "saved", "--json"))["attempts"]
+        latest = [attempt["id"] for attempt in saved if attempt["title"] == "Three"][-1]
+        self.assertIn("y = 1", self.machine.moai("runs", "show", latest))
         # At most one more call was started, and it was abandoned.
         self.assertLessEqual(three.incoming.qsize(), 1)
         while three.has_request(0):
