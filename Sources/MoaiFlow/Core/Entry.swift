@@ -5,7 +5,7 @@ import MoaiCRDT
 /// The engine adds the revision and the time of the append. The entry holds everything that applying it needs, so every
 /// hub and every replay gets the same result.
 package struct Entry: Sendable, Hashable {
-  /// What the author has chosen beside the command. The raw values are stored.
+  /// The author's options for the command. The raw values are stored.
   package struct Choices: OptionSet, Sendable, Hashable {
     package let rawValue: UInt8
 

@@ -1,6 +1,6 @@
 import MoaiCRDT
 
-// Reads the entries of versions 0 to 15, which nothing writes any more (`docs/internals/Encoding.md`, "Old entries").
+// Reads the entries of versions 0 to 15, which are no longer written (`docs/internals/Encoding.md`, "Old entries").
 // Their version stood for their form, their rules and their author's choices. Only this file knows those numbers.
 private enum OldVersion {
   static let sessions: UInt64 = 3

@@ -155,7 +155,7 @@ package struct ReplicaUpload {
     }
   }
 
-  /// Closes an ID, also one that the swarm does not know, and returns its final status.
+  /// Closes an ID, even if the swarm does not know it, and returns its final status.
   private func close(_ id: ReplicaID) async throws(SwarmError) -> ReplicaStatus {
     if let status = try await connection.status(of: id), status.isClosed { return status }
     try await connection.closeReplica(id, as: folder.agent)
@@ -163,7 +163,7 @@ package struct ReplicaUpload {
     return status
   }
 
-  /// Adds the refusals of earlier runs and of the folder, unless somebody has resolved them.
+  /// Adds the refusals of earlier runs and of the folder that are still unresolved.
   private mutating func listRefused() async throws(SwarmError) {
     // The swarm has decided again about the deltas of the log, if a restore had lost them.
     let logged = Set(folder.log.flatMap { [$0.hash] + $0.earlier.map(\.delta.hash) })

@@ -27,7 +27,7 @@ extension RunJudge {
     }
   }
 
-  /// What the swarm says of its replicas is what their deltas come to.
+  /// Each replica's status matches its deltas.
   private mutating func judgeReplicas(_ statuses: [ReplicaStatus], of who: String, _ model: PlainModel) {
     if Set(statuses.map(\.replica)) != Set(model.replicas.keys) {
       violation("§5.6", "\(who) knows \(statuses.count) replicas, expected are \(model.replicas.count)")
