@@ -24,6 +24,8 @@ export interface Job<Payload = Json> extends ClaimedTask<Payload>, Steps {
 export type Handler<Payload = Json> = (job: Job<Payload>) => unknown;
 
 export interface WorkOptions<Payload = Json> {
+  /** Claims only the tasks that require it. The agent needs no registration, and can run a worker for each kind. */
+  capability?: string;
   /** The most tasks that the worker holds at once. The default is 1. */
   concurrency?: number;
   /** How soon the tasks of a crashed worker go to other agents. The default is one minute. */

@@ -14,6 +14,7 @@ export const PAUSE_AFTER_OUTAGE_MS = 1000;
 export interface ClaimTerms {
   leaseMs: number;
   separateFiles: boolean;
+  capability: string|undefined;
   steps: true;
 }
 

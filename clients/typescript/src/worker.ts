@@ -87,7 +87,8 @@ export class Worker<Payload> {
     this.stopping = api.transport.scope(options.signal);
     this.abandoning = api.transport.scope(undefined);
     // A claim that separates files would skip the tasks whose files an enclosing block holds.
-    this.claimTerms = {leaseMs: this.leaseMs, separateFiles: !this.enclosure.hasFiles, steps: true};
+    const separateFiles = !this.enclosure.hasFiles;
+    this.claimTerms = {leaseMs: this.leaseMs, separateFiles, capability: options.capability, steps: true};
     this.nextClaims = new NextClaims(api, tasks, this.watchdog, this.claimTerms, this.stopping.signal);
     this.completions = new CompletionQueue(api, this.nextClaims, agentId);
   }

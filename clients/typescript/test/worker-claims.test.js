@@ -179,6 +179,14 @@ test("a claim with a capability takes only the tasks that need it", async ({alic
   assert.deepEqual((await bob.tasks.claim({count: 2, capability: "test"})).map(task => task.payload), ["test"]);
 });
 
+test("a worker with a capability takes only the tasks that need it, without a registration", async ({alice, bob}) => {
+  await alice.tasks.addPlan(["test", "review", "test"].map(payload => ({payload, requiredCapabilities: [payload]})));
+  await alice.tasks.add("plain");
+  const seen = [];
+  await bob.work(job => void seen.push(job.payload), {capability: "test", stopWhenIdle: true});
+  assert.deepEqual(seen, ["test", "test"]);
+});
+
 test("a worker keeps claiming while its swarm is over its quota, also at its start", async context => {
   let refusals = 3;
   const problem = JSON.stringify({code: "over_limit", detail: "the swarm is over its quota"});
