@@ -28,6 +28,9 @@ public struct StepRecord: Sendable, Hashable {
   public internal(set) var value: StateValue?
   /// The children of a spawn, or the tasks of a wait.
   public internal(set) var tasks: [TaskID] = []
+  /// The steps whose errors the handler had caught before this one. They do not run again while this step is stored,
+  /// because it may have compensated for them.
+  public internal(set) var handles: [String] = []
   /// How many of ``tasks`` a wait needs to be completed.
   public internal(set) var atLeast: Int?
   /// When a sleep ends, or when a wait for tasks stops waiting for more than it needs.
@@ -54,7 +57,9 @@ public struct StepRecord: Sendable, Hashable {
   }
 
   /// The bytes that count towards ``taskBytes``. The values of waits are small, and do not count.
-  var valueBytes: Int { kind == .step ? value?.encodedSize ?? 0 : asked?.bytes ?? 0 }
+  var valueBytes: Int {
+    handles.reduce(kind == .step ? value?.encodedSize ?? 0 : asked?.bytes ?? 0) { $0 + $1.utf8.count }
+  }
 }
 
 // MARK: - Limits
@@ -76,6 +81,17 @@ extension StepRecord {
 // MARK: - Binary form
 
 extension StepRecord {
+  private static let awaitedFlag: UInt8 = 1
+  private static let handlesFlag: UInt8 = 2
+
+  static func handles(from reader: inout ByteReader) throws(DecodingFailure) -> [String] {
+    let names = try reader.list("step.handles") { reader throws(DecodingFailure) in
+      try reader.string("step.handles", limit: nameBytes)
+    }
+    guard !names.isEmpty else { throw reader.failure(.malformed("is empty"), "step.handles") }
+    return names
+  }
+
   func encode(into writer: inout ByteWriter) {
     writer.string(name)
     writer.count(Kind.allCases.firstIndex(of: kind) ?? 0)
@@ -86,7 +102,8 @@ extension StepRecord {
     writer.optional(atLeast.map(Int64.init))
     writer.optional(until)
     writer.maybe(proposal) { $1.proposal($0) }
-    writer.bool(isAwaited)
+    writer.byte((isAwaited ? Self.awaitedFlag : 0) | (handles.isEmpty ? 0 : Self.handlesFlag))
+    if !handles.isEmpty { writer.list(handles) { $1.string($0) } }
     if let question { writer.question(question) }
     asked?.encode(into: &writer)
   }
@@ -107,7 +124,12 @@ extension StepRecord {
     proposal = try reader.maybe("step.proposal") { reader throws(DecodingFailure) in
       try reader.proposal("step.proposal")
     }
-    isAwaited = try reader.bool("step.awaited")
+    let flags = try reader.byte("step.flags")
+    guard flags <= Self.awaitedFlag | Self.handlesFlag else {
+      throw reader.failure(.malformed("has an unknown flag"), "step.flags")
+    }
+    isAwaited = flags & Self.awaitedFlag != 0
+    if flags & Self.handlesFlag != 0 { handles = try Self.handles(from: &reader) }
     guard kind == .ask else { return }
     question = try reader.question("step.question")
     asked = try AskedQuestion(from: &reader)

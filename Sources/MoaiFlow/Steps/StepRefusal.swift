@@ -37,6 +37,8 @@ public struct StepRefusal: Error, Sendable, Hashable {
     case notApplied = "not_applied"
     /// The run has cancelled a wait, which could end before the next run.
     case abandonedWait = "abandoned_wait"
+    /// The step has failed in an earlier run, and a later step may have compensated for that.
+    case handledError = "handled_error"
   }
 
   public let reason: Reason
@@ -62,7 +64,7 @@ extension StepRefusal: FacetRefusal, CustomStringConvertible {
 
   var code: String {
     switch reason {
-    case .otherKind, .payloadChanged, .otherQuestion, .otherRequest: "step_changed"
+    case .otherKind, .payloadChanged, .otherQuestion, .otherRequest, .handledError: "step_changed"
     case .wouldRepeat, .abandonedWait: "would_repeat"
     case .tooMany, .tooManyNames, .tooManyRequests: "too_many_steps"
     case .notApplied: "not_applied"
@@ -91,6 +93,11 @@ extension StepRefusal: FacetRefusal, CustomStringConvertible {
       """
       task \(task) cannot wait at '\(step)', because it has cancelled the wait '\(what)', which could win the race in a \
       later run; give that wait its own time limit instead
+      """
+    case .handledError:
+      """
+      step '\(step)' of task \(task) failed in an earlier run, and does not run again because step '\(what)' has \
+      handled the error; catch this error too, or retry the task with --forget '\(what)'
       """
     case .tooMany:
       "task \(task) has \(StepRecord.limit) steps, so '\(step)' was not stored; continue the work in a new task"

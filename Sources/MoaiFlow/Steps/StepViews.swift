@@ -87,6 +87,7 @@ extension StepRecord {
   .adding(\.endedAt) { .optional("ended_at", $0, .instant) }
   .adding(\.value) { .optional("value", $0, .anything) }
   .adding(\.tasks) { .some("tasks", $0, .task) }
+  .adding(\.handles) { .some("handles", $0, .string) }
   .adding(\.atLeast) { .optional("at_least", $0, .count) }
   .adding(\.until) { .optional("until", $0, .instant) }
   .adding(\.proposal) { .optional("proposal", $0, .proposal) }

@@ -23,7 +23,7 @@ extension SwarmState {
       if try stored(step.name, as: step.kind, of: token.task) != nil {
         throw StepRefusal(.done, step.name, of: token.task)
       }
-      try tasks.steps.requireRoom(for: step.name, bytes: step.value?.encodedSize ?? 0, in: token.task)
+      try tasks.steps.requireRoom(for: step.name, bytes: step.record(endedAt: time).valueBytes, in: token.task)
     }
     var effects = effects
     var repeatable: (run: HandlerRun, earlier: [TaskRequest])?
@@ -49,8 +49,7 @@ extension SwarmState {
       for (id, added) in made { note(.tasks(first: id, count: 1), TaskPlan(added).fingerprint, in: run) }
     }
     if let finished = admitted.effects.step, let task = admitted.token?.task {
-      var step = StepRecord(finished.name, finished.kind, startedAt: max(0, time) - finished.milliseconds)
-      (step.endedAt, step.value) = (time, finished.value)
+      var step = finished.record(endedAt: time)
       if step.kind == .spawn { step.tasks = made.map(\.id) }
       tasks.add(step, to: task, moment(), &deadlines)
       tasks.finishRequests(in: step.name, of: task)

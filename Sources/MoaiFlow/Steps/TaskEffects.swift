@@ -8,12 +8,20 @@ package struct TaskEffects: Sendable, Hashable {
     package let value: StateValue?
     /// How long the step's function ran.
     package var milliseconds: Int64
+    /// See ``StepRecord/handles``.
+    package var handles: [String]
 
-    package init(name: String, value: StateValue?, milliseconds: Int64 = 0) {
-      (self.name, self.value, self.milliseconds) = (name, value, milliseconds)
+    package init(name: String, value: StateValue?, milliseconds: Int64 = 0, handles: [String] = []) {
+      (self.name, self.value, self.milliseconds, self.handles) = (name, value, milliseconds, handles)
     }
 
     var kind: StepRecord.Kind { value == nil ? .spawn : .step }
+
+    func record(endedAt time: Int64) -> StepRecord {
+      var step = StepRecord(name, kind, startedAt: max(0, time) - milliseconds)
+      (step.endedAt, step.value, step.handles) = (time, value, handles)
+      return step
+    }
   }
 
   package var tasks: [TaskSpecification]
@@ -61,6 +69,7 @@ package struct TaskEffects: Sendable, Hashable {
 
   private func check(_ step: Step, of task: TaskID) throws(SwarmError) {
     try StepRecord.check(name: step.name)
+    for (index, name) in step.handles.enumerated() { try StepRecord.check(name: name, field: "/handles/\(index)") }
     try TaskCommand.check(delay: step.milliseconds, field: "/elapsed_ms")
     do { try ValueLimits().check(step.value ?? .null) } catch {
       if case .encodedBytes = error { throw .refused(.step(StepRefusal(.tooLarge, step.name, of: task))) }
@@ -72,6 +81,7 @@ package struct TaskEffects: Sendable, Hashable {
   var fields: WireFields {
     var fields = WireFields(["name": step.map { StateValue($0.name) }, "value": step?.value])
     if let step, step.milliseconds > 0 { fields.add("elapsed_ms", .int(step.milliseconds)) }
+    if let step, !step.handles.isEmpty { fields.add("handles", .array(step.handles.map { StateValue($0) })) }
     if !tasks.isEmpty || step?.kind == .spawn { fields.add(tasksField, .array(tasks.map(\.json))) }
     return fields
   }
@@ -88,20 +98,25 @@ extension TaskEffects {
   func encode(into writer: inout ByteWriter) {
     writer.fixed64(epoch.rawValue)
     writer.list(tasks) { $0.encode(into: &$1) }
-    writer.maybe(step) { step, writer in
-      writer.string(step.name)
-      writer.optionalValue(step.value)
-      writer.signed(step.milliseconds)
-    }
+    guard let step else { return writer.byte(0) }
+    writer.byte(step.handles.isEmpty ? 1 : 2)
+    writer.string(step.name)
+    writer.optionalValue(step.value)
+    writer.signed(step.milliseconds)
+    if !step.handles.isEmpty { writer.list(step.handles) { $1.string($0) } }
   }
 
   init(from reader: inout ByteReader) throws(DecodingFailure) {
     epoch = Epoch(try reader.fixed64("effects.epoch"))
     tasks = try reader.list("effects.tasks", TaskSpecification.init(from:))
-    step = try reader.maybe("effects.step") { reader throws(DecodingFailure) in
+    switch try reader.byte("effects.step") {
+    case 0: step = nil
+    case let tag where tag <= 2:
       let name = try reader.string("step.name", limit: StepRecord.nameBytes)
-      let value = try reader.optionalValue("step.value")
-      return Step(name: name, value: value, milliseconds: try reader.signed("step.ms"))
+      let (value, milliseconds) = (try reader.optionalValue("step.value"), try reader.signed("step.ms"))
+      let handles = tag == 2 ? try StepRecord.handles(from: &reader) : []
+      step = Step(name: name, value: value, milliseconds: milliseconds, handles: handles)
+    case let tag: throw reader.failure(.malformed("\(tag) is not a form of a step"), "effects.step")
     }
     guard tasks.count <= TaskID.indexLimit, !tasks.isEmpty || step != nil,
       TaskCommand.pauseRange ~= step?.milliseconds ?? 0

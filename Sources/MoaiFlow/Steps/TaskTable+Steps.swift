@@ -61,6 +61,13 @@ extension TaskTable {
     feedsClaims = true
   }
 
+  /// Lets the steps whose errors were handled run again.
+  mutating func forgetHandledErrors(of task: TaskID) {
+    for step in steps[task] where !step.handles.isEmpty {
+      steps.update(StepTable.ID(task: task, number: step.number)) { $0.handles = [] }
+    }
+  }
+
   /// Has the entry withdraw the question of an open wait.
   mutating func abandonQuestion(of step: StepRecord) {
     if !step.isDone, let question = step.question { abandoned.append(.question(question)) }

@@ -202,6 +202,8 @@ struct TaskTable: Sendable {
       record.attempt -= 1
       if after > 0 { record.notBefore = Deadlines.after(moment.time, after) }
     }
+    // A handler that delays its task wants to try again. A worker that stops gives no delay.
+    if after > 0 { forgetHandledErrors(of: token.task) }
     settle(token.task, moment, &deadlines)
     return position(of: token.task)
   }

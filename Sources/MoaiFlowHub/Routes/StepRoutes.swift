@@ -40,6 +40,7 @@ private struct StepRequest {
   static let fields: [JSONSchema.Field] = [
     .text("token").required, .text("name").required, .anything("value"), .list("writes", of: JSONSchema.write),
     .list("checks", of: JSONSchema.check), .tasks("tasks"), .number("elapsed_ms"), .tasks("children"),
+    .texts("handles"),
     JSONSchema.Field(name: "wait", schema: JSONSchema.closed(waitFields)),
     JSONSchema.Field(
       name: "ask", schema: JSONSchema.closed(QuestionRequest.asked.filter { !["name", "task"].contains($0.name) })),
@@ -78,13 +79,13 @@ private struct StepRequest {
       return try await finish(.init(name: name, value: nil), addingTasksOf: "children")
     }
     if let asked = try body.nestedQuestion() {
-      try body.requireNone(of: stepFields + ["wait"], beside: "ask")
+      try body.requireNone(of: stepFields + ["handles", "wait"], beside: "ask")
       return try await swarm.listingFailedParts(of: asked.writes.flatMap(\.self)) {
         try await swarm.run(.ask(name, asked, under: token, by: author.agent, via: author.via, id: id))
       }
     }
     guard let wait = body.optional("wait") else { throw Problem.invalid("/value", "give value, children, wait or ask") }
-    try body.requireNone(of: stepFields, beside: "wait")
+    try body.requireNone(of: stepFields + ["handles"], beside: "wait")
     let allowed = Set(Self.waitFields.map { UTF8String($0.name) })
     let condition = try TaskWait(WireObject(wait, at: body.place.appending("wait"), allowing: allowed))
     return try await swarm.run(.wait(name, condition, under: token, by: author.agent, via: author.via, id: id))
@@ -96,9 +97,13 @@ private struct StepRequest {
   }
 
   private func finish(_ step: TaskEffects.Step, addingTasksOf field: String) async throws -> StepReceipt {
+    var step = step
+    if body.optional("handles") != nil {
+      step.handles = try body.required("handles", as: .list(.string, atMost: ListLimit.tasks))
+    }
     let writes = try body.writes()
     let tasks = try await request.addedTasks(in: body, field, of: swarm)
-    return try await swarm.listingFailedParts(of: writes) {
+    return try await swarm.listingFailedParts(of: writes) { [step] in
       try await swarm.run(
         .finish(step, writes: writes, tasks: tasks, under: token, by: author.agent, via: author.via, id: id))
     }

@@ -24,7 +24,7 @@ struct StepCall: Sendable {
     _ work: nonisolated(nonsending) () async throws -> Work,
     commit: nonisolated(nonsending) (Work, inout StateTransaction) async throws -> StateValue
   ) async throws -> StepRecord {
-    try await once(as: .step) {
+    try await once(as: .step) { handles in
       try await scope.restartIfStreamed(name)
       let elapsed = run.options.stepClock.stopwatch()
       let done = try await scope.runStep(name, work)
@@ -34,7 +34,8 @@ struct StepCall: Sendable {
           {
             value, change in
             try change.requireNoQuestion()
-            let step = TaskEffects.Step(name: name, value: value, milliseconds: elapsed().milliseconds)
+            let step = TaskEffects.Step(
+              name: name, value: value, milliseconds: elapsed().milliseconds, handles: handles)
             return try await finish(step, writes: change.writes, tasks: change.tasks)
           }
         }
@@ -43,9 +44,11 @@ struct StepCall: Sendable {
   }
 
   func spawn(_ children: [TaskSpecification]) async throws -> StepRecord {
-    try await once(as: .spawn) {
+    try await once(as: .spawn) { handles in
       try await scope.flushEdits()
-      return try await scope.runStep(name) { try await finish(.init(name: name, value: nil), tasks: children) }
+      return try await scope.runStep(name) {
+        try await finish(.init(name: name, value: nil, handles: handles), tasks: children)
+      }
     }
   }
 
@@ -110,13 +113,13 @@ struct StepCall: Sendable {
   }
 
   private nonisolated(nonsending) func once(
-    as kind: StepRecord.Kind, _ body: nonisolated(nonsending) () async throws -> StepRecord
+    as kind: StepRecord.Kind, _ body: nonisolated(nonsending) (_ handles: [String]) async throws -> StepRecord
   ) async throws -> StepRecord {
     let stored = try await run.begin(name, as: kind)
     // The end of a call can start a suspension, which needs the scope.
     return try await HandlerScope.with(scope) {
       do {
-        let step = if let stored { stored } else { try await body() }
+        let step = if let stored { stored } else { try await body(try await run.admit(name)) }
         await run.finish(name)
         return step
       } catch {

@@ -25,6 +25,8 @@ actor StepRun {
   private let onSuspension: @Sendable () -> Void
 
   private let stored: [UTF8String: StepRecord]
+  /// For each step that has failed in an earlier run, the stored step that has handled its error.
+  private let handlers: [UTF8String: String]
   private var used: Set<UTF8String> = []
   /// The steps that have thrown, and have not succeeded since.
   private var failures: [Failure] = []
@@ -51,6 +53,9 @@ actor StepRun {
     self.options = options
     self.onSuspension = onSuspension
     stored = Dictionary(lease.steps.map { (UTF8String($0.name), $0) }) { first, _ in first }
+    handlers = Dictionary(lease.steps.flatMap { step in step.handles.map { (UTF8String($0), step.name) } }) {
+      first, _ in first
+    }
     attempt = lease.attempt
   }
 
@@ -94,6 +99,13 @@ actor StepRun {
     running += 1
     activity += 1
     return stored[key]
+  }
+
+  /// Refuses a new step whose error an earlier run has handled. Returns the failed steps that the new one handles.
+  func admit(_ name: String) throws(SwarmError) -> [String] {
+    let key = UTF8String(name)
+    if let handler = handlers[key] { throw refusal(.handledError, name, what: handler) }
+    return failures.filter { $0.name != key && $0.handler == nil && $0.branch == Self.branch }.map(\.name.string)
   }
 
   func finish(_ name: String) {

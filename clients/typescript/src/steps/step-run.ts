@@ -44,6 +44,8 @@ export class StepRun {
   /** Set while the request for a suspension is open. It never rejects. */
   suspending: Promise<void>|undefined;
   private readonly stored = new Map<string, TaskStep>();
+  /** For each step that has failed in an earlier run, the stored step that has handled its error. */
+  private readonly storedHandlers = new Map<string, string>();
   private readonly usedNames = new Set<string>();
   /** The errors of the calls that have not succeeded since, by name. */
   private readonly failures = new Map<string, unknown>();
@@ -63,6 +65,7 @@ export class StepRun {
       private readonly controller: AbortController) {
     for (const step of task.steps ?? []) {
       if (["step", "spawn"].includes(step.kind) || isWait(step.kind)) this.stored.set(step.name, step);
+      for (const failed of step.handles ?? []) this.storedHandlers.set(failed, this.storedHandlers.get(failed) ?? step.name);
     }
   }
 
@@ -117,7 +120,8 @@ export class StepRun {
   /** First waits for the edits of this step, and for those outside any step. */
   async post(name: string, fields: StepBody): Promise<TaskStep> {
     await this.handler.edits.settle(this.controller.signal, step => step === undefined || step === name);
-    const parts = this.partsWith({...fields, name});
+    const handles = [...this.handlers].flatMap(([failed, handler]) => failed === name || handler ? [] : [failed]);
+    const parts = this.partsWith({...fields, name, handles: handles.length > 0 ? handles : undefined});
     const {step} = await this.send(delivery => this.api.call("POST ~/tasks/{task}/steps", parts, delivery));
     this.hasProgressed ||= !this.stored.has(name);
     return step;
@@ -195,7 +199,10 @@ export class StepRun {
   private begin(call: StepCall<unknown>): TaskStep|Promise<TaskStep> {
     const stored = this.replay(call);
     if (isWait(call.kind) && stored?.state !== "done") this.checkMayWait(call.name);
-    return stored ?? call.perform();
+    const handler = stored || isWait(call.kind) ? undefined : this.storedHandlers.get(call.name);
+    if (handler === undefined) return stored ?? call.perform();
+    const detail = `"${call.name}" failed in an earlier run, and does not run again because "${handler}" has handled it`;
+    throw this.refusal("step_changed", call.name, `${detail}; catch this error too, or requeue the task with forget`);
   }
 
   /** The hub checks for writes outside a step. */

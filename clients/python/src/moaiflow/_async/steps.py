@@ -40,8 +40,9 @@ class _AsyncSteps(_AsyncStepRun):
     async def spawn(self, name: str, payloads: list[JSON], options: dict[str, JSON]) -> list[str]:
         async with self._calling(name, "spawn") as step:
             if step is None:
+                handled = self._admit(name)
                 await self._settle_edits()
-                step = await self._store(name, {"children": _specifications(payloads, **options)})
+                step = await self._store(name, handled | {"children": _specifications(payloads, **options)})
             return list(step["value"])
 
     async def wait_for_tasks(
@@ -85,6 +86,7 @@ class _AsyncSteps(_AsyncStepRun):
     async def _run_step(
         self, name: str, function: Callable[[], Any], check: Callable[[JSON], object] | None
     ) -> _StoredStep:
+        handled = self._admit(name)
         if name in self._held.edited_steps or name in self._lease._claim.get("streamed_steps", ()):
             await self._restart(name)
         started_at = time.monotonic()
@@ -95,7 +97,8 @@ class _AsyncSteps(_AsyncStepRun):
             if check is not None:
                 # A stored value that does not fit would fail every later run.
                 check(json.loads(_encode_json(value)))
-            return await self._store(name, _without_none(**fields) | {"value": value, "elapsed_ms": elapsed_ms})
+            fields = handled | _without_none(**fields)
+            return await self._store(name, fields | {"value": value, "elapsed_ms": elapsed_ms})
 
         async def commit(change: _TransactionChange) -> _StoredStep:
             return await store(

@@ -25,6 +25,9 @@ class _StepTracker:
 
     def __init__(self, stored: Iterable[_StoredStep]) -> None:
         self.stored = {step["name"]: step for step in stored if step["kind"] in _STEP_KINDS}
+        # For each step that has failed in an earlier run, the stored step that has handled its error.
+        self._stored_handlers = {
+            failed: step["name"] for step in reversed(self.stored.values()) for failed in step.get("handles", ())}
         self._used: set[str] = set()
         self._open = 0
         # The errors of the calls that have raised, and have not succeeded since.
@@ -66,6 +69,17 @@ class _StepTracker:
                 f"the step {name!r} was stored with the kind {step['kind']}, but is now of the kind {kind}; rename it, "
                 f"or requeue the task with forget={name!r}")
         return step if step is not None and step["state"] == "done" else None
+
+    def admit(self, name: str, branch: object) -> list[str]:
+        """Refuses a new step whose error an earlier run has handled. Returns the failed steps that it handles."""
+        if handler := self._stored_handlers.get(name):
+            raise _step_error(
+                "step_changed", name,
+                f"the step {name!r} failed in an earlier run, and does not run again because the step {handler!r} has "
+                f"handled the error; catch this error too, or requeue the task with forget={handler!r}")
+        return [
+            failed for failed in self._failed
+            if failed != name and failed not in self._handlers and self._branches[failed] == branch]
 
     def end(
         self, name: str, now: float, branch: object, *, is_reusable: bool = False, failure: BaseException | None = None
