@@ -11,6 +11,11 @@ from pathlib import Path
 TIMEOUT_SECONDS = 300
 
 
+def cpu_seconds(pid: int) -> float:
+    # Linux's clock_getcpuclockid, which Python lacks.
+    return time.clock_gettime(~pid << 3 | 2)
+
+
 class HubProcess:
     """A hub that listens on a free loopback port."""
 
@@ -30,8 +35,7 @@ class HubProcess:
         self.port = int(self.url.rpartition(":")[2])
 
     def cpu_seconds(self) -> float:
-        # Linux's clock_getcpuclockid, which Python lacks.
-        return time.clock_gettime(~self.pid << 3 | 2)
+        return cpu_seconds(self.pid)
 
     def stop(self) -> None:
         """The hub saves a checkpoint, and moves SQLite's write-ahead log into the database."""
