@@ -320,6 +320,15 @@ bench-durable: setup ## compare steps, children and waits with DBOS and Absurd o
 	@Tools/build --configuration release --product moai-flow
 	PYTHONPATH=clients/python/src:Tools/peers .build-python/bin/python -B Tools/bench/durable .build/release/moai-flow
 
+.PHONY: bench-width
+bench-width: setup ## check that no feature's cost outgrows its job; choose with PART="steps tasks" and SCALE=0.7
+	@Tools/python.sh
+	@command -v redis-server >/dev/null || Tools/apt-install.sh redis-server
+	@Tools/build --configuration release --product moai-flow
+	@Tools/typescript build
+	PYTHONPATH=clients/python/src:Tools/peers .build-python/bin/python -B Tools/bench/width .build/release/moai-flow \
+	  $(PART) $(if $(SCALE),--scale $(SCALE))
+
 .PHONY: bench-speed
 bench-speed: build test-tools ## check the speed of failover, of three hubs and of the guard; needs an idle machine and root
 	Tools/pytest --capture no -m benchmark

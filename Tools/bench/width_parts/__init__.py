@@ -1,0 +1,1 @@
+"""The parts of `make bench-width`, and what they measure with."""
