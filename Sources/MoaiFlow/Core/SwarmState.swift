@@ -114,6 +114,7 @@ package struct SwarmState: Sendable {
       }
     }
     if !held.rows.isEmpty { followHeldKeys(after: changes, of: entry) }
+    if !tasks.touched.isEmpty { tasks.updateStuck(from: tasks.touched) }
     if mayHoldValues { keepHeldValues(of: entry) }
     if !copies.records.isEmpty { markCopies(ofKeysDeletedBy: changes) }
     if settings.deletesIdleKeys, entry.renewsKeys, !outcome.isRepeat { renewKeys(after: outcome.result) }

@@ -56,7 +56,6 @@ extension SwarmState {
     func summaries(_ ids: some Sequence<TaskID>) -> [TaskSummary] {
       ids.sorted().prefix(limit).compactMap(tasks.summary)
     }
-    let stuck = tasks.stuck
     let next = tasks.queue.front(limit, in: claimOrder) { TaskTable.isReady($0, $1, $2, in: tasks.tasks) }
     let plans = tasks.index.byPlan.keys.map(tasks.progress).sorted {
       ($1.finishedAt ?? .max, $0.name) < ($0.finishedAt ?? .max, $1.name)
@@ -64,9 +63,10 @@ extension SwarmState {
     return SwarmOverview(
       revision: revision, counts: tasks.counts.filter { $0.value > 0 }, openQuestions: questions.open.count,
       questions: questions.open.prefix(limit).compactMap(questions.status),
-      failed: summaries(tasks.index.stalled.filter { tasks[$0]?.state == .dead }),
-      working: summaries(tasks.held.values.joined()), next: next.compactMap(tasks.summary), stuck: stuck.count,
-      blocked: summaries(stuck).map { .init(task: $0, blockers: tasks.blockers(of: $0.id)) },
+      failed: summaries(tasks.order.tasks(in: .dead).prefix(min(limit, tasks.counts[.dead] ?? 0))),
+      working: summaries(tasks.held.values.joined()), next: next.compactMap(tasks.summary),
+      stuck: tasks.order.stuckCount,
+      blocked: summaries(tasks.order.stuck.prefix(limit)).map { .init(task: $0, blockers: tasks.blockers(of: $0.id)) },
       plans: Array(plans.prefix(limit)))
   }
 }

@@ -53,20 +53,16 @@ extension SwarmMachine {
 }
 
 extension TaskTable {
-  /// A page of the tasks, in the order in which they were made. Looks at those of other states, too: O(tasks behind `after`)
-  /// for a state that is rare. A page of large payloads ends early.
+  /// A page of the tasks, in the order of their creation. A page of large payloads ends early.
   func page(
     in state: TaskState?, plan: String? = nil, after: TaskID?, limit: Int, at revision: Revision,
     where isIncluded: (TaskRecord) -> Bool = { _ in true }
   ) -> TaskPage {
-    let order = plan.map { (self.index.byPlan[$0] ?? []).sorted() } ?? order
-    var index = after.map { after in order.partitioningIndex { $0 > after } } ?? 0
+    let planned = plan.map { index.byPlan[$0] ?? [] }?.filter { id in after.map { id > $0 } ?? true }.sorted()
     var page: [TaskStatus] = []
     var next: TaskID?
     var bytes = 0
-    while index < order.count {
-      let id = order[index]
-      index += 1
+    for id in planned.map({ AnySequence($0) }) ?? AnySequence(order.tasks(in: state, after: after)) {
       guard let record = self[id], state == nil || record.state == state, isIncluded(record) else { continue }
       if page.count == limit || bytes >= StateTable.pageBytes {
         next = page.last?.id
@@ -79,15 +75,13 @@ extension TaskTable {
     return TaskPage(tasks: page, next: next, revision: revision)
   }
 
-  /// The most recently changed tasks. O(n log n) in the tasks of that state.
+  /// The most recently changed tasks, newest first.
   func recent(
     in state: TaskState?, limit: Int, at revision: Revision, where isIncluded: (TaskRecord) -> Bool = { _ in true }
   ) -> TaskPage {
-    let found = tasks.compactMap {
-      (state == nil || $1.state == state) && isIncluded($1) ? (revision: $1.revision, id: $0) : nil
-    }
+    let found = order.recent(in: state, limit: limit) { tasks[$0].map(isIncluded) == true }
     var (page, bytes): ([TaskStatus], Int) = ([], 0)
-    for (_, id) in found.sorted(by: >).prefix(limit) where bytes < StateTable.pageBytes {
+    for id in found where bytes < StateTable.pageBytes {
       guard let record = tasks[id] else { continue }
       bytes += record.specification.payload.encodedSize + (record.result?.encodedSize ?? 0)
       page.append(TaskStatus(id: id, record: record))

@@ -80,14 +80,4 @@ extension TaskTable {
     }
     return causes.sorted().prefix(TaskBlockers.limit).compactMap(summary)
   }
-
-  /// The tasks that are blocked, or wait for a blocked task. O(their number).
-  var stuck: Set<TaskID> {
-    var found = index.stalled.filter { tasks[$0]?.state == .blocked }
-    var pending = Array(found)
-    while let id = pending.popLast() {
-      pending += (dependents[id] ?? []).filter { tasks[$0]?.state.isFinal == false && found.insert($0).inserted }
-    }
-    return found
-  }
 }

@@ -35,10 +35,13 @@ extension TaskTable: RecordTable {
   }
 
   mutating func finishLoading(_ reading: inout CheckpointReading) {
-    order = tasks.keys.sorted()
+    let ids = tasks.keys.sorted()
+    for id in ids {
+      if let record = tasks[id] { order.append(id, record.state, changedAt: record.revision) }
+    }
     linkRequests()
     linkSteps(at: reading.time, &reading.deadlines)
-    for id in order {
+    for id in ids {
       link(id)
       guard let record = tasks[id] else { continue }
       if !record.specification.files.isEmpty { nameFiles = true }
@@ -65,5 +68,6 @@ extension TaskTable: RecordTable {
       if let deadline = record.deadline, !record.state.isFinal { reading.deadlines.set(.giveUpTask(id), at: deadline) }
     }
     ends.sort()
+    updateStuck(from: Array(order.tasks(in: .blocked)))
   }
 }

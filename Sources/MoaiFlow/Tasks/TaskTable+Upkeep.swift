@@ -60,7 +60,7 @@ extension TaskTable {
       if tasks[task]?.state != .dead { ends.reopen() }
       forget(task)
     }
-    order.removeAll { tasks[$0] == nil }
+    order.compact()
     return .pruned(count: pruned.count)
   }
 }

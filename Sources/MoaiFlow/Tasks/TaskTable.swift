@@ -34,8 +34,7 @@ struct TaskTable: Sendable {
   var expiry = TaskExpiry()
   var steps = StepTable()
   var handlers = HandlerTable()
-  /// In the order in which they were made; tasks that are gone are skipped.
-  var order: [TaskID] = []
+  var order = TaskOrder()
 
   /// What was taken from holders who did not ask for it.
   var lost: LostLeases
@@ -115,7 +114,8 @@ struct TaskTable: Sendable {
     for dependency in specification.dependencies where tasks[dependency] == nil && !known.contains(dependency) {
       throw .unknown(dependency)
     }
-    guard !waits(specification.dependencies, for: task) else { throw .circular(task) }
+    let added = specification.dependencies.filter { !known.contains($0) }
+    guard !waits(added, for: task) else { throw .circular(task) }
     try requireUniqueName(of: specification, except: task)
     try requireKnownLimits(of: specification, except: record.specification.limitNames)
     index.remove(task, record)
@@ -143,6 +143,7 @@ struct TaskTable: Sendable {
 
   /// Whether one of these, or one that they wait for, is that task.
   private func waits(_ first: [TaskID], for task: TaskID) -> Bool {
+    guard dependents[task]?.isEmpty == false else { return first.contains(task) }
     var (seen, left) = (Set(first), first)
     while let next = left.popLast() {
       if next == task { return true }
@@ -388,7 +389,7 @@ struct TaskTable: Sendable {
   }
 
   mutating func compactOrder() {
-    if order.count > 2 * tasks.count + limits.gonePlaces { order.removeAll { tasks[$0] == nil } }
+    if order.count > 2 * tasks.count + limits.gonePlaces { order.compact() }
   }
 
   /// Removes the record of a task that has ended.
@@ -405,6 +406,7 @@ struct TaskTable: Sendable {
     expiry.remove(task, state: record.state, dependencies: record.specification.dependencies, in: tasks)
     tally(record.state, -1)
     index.remove(task, record)
+    order.remove(task)
     dirty.insert(task)
   }
 
@@ -429,6 +431,7 @@ struct TaskTable: Sendable {
       return (old, IndexedParts(record))
     }
     let (old, new) = edit(&tasks.values[index])
+    order.update(task, new.state, changedAt: revision)
     demands.replace(old.demand, with: new.demand)
     if old.state != new.state, !steps.isEmpty { followState(of: task, from: old.state, to: new.state) }
     if old.state.isSettled != new.state.isSettled {
@@ -451,7 +454,7 @@ struct TaskTable: Sendable {
     tasks[id] = record
     demands.replace(nil, with: .init(record))
     tally(record.state, 1)
-    order.append(id)
+    order.append(id, record.state, changedAt: record.revision)
     expiry.add(id, record)
     index.add(id, record)
     dirty.insert(id)

@@ -151,7 +151,8 @@ extension SwarmState {
       revision: revision, header: checkpoint.header,
       tables: Dictionary(uniqueKeysWithValues: checkpoint.upserted.map { ($0.position, $0.bytes) }),
       lastTimestamp: lastTimestamp, settings: settings.settings,
-      tasks: tasks.order.filter { tasks[$0] != nil }.map { "\($0): \(tasks[$0].map { "\($0)" } ?? "")" })
+      tasks: tasks.order.filter { tasks[$0] != nil }.map { "\($0): \(tasks[$0].map { "\($0)" } ?? "")" }
+        + ["stuck: \(Array(tasks.order.stuck))"])
   }
 
   struct Fingerprint: Equatable {
