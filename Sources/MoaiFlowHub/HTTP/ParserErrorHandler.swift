@@ -52,13 +52,16 @@ final class ParserErrorHandler: ChannelDuplexHandler, RemovableChannelHandler {
 
 /// Formats an HTTP date (RFC 9110, section 5.6.7).
 enum HTTPDate {
-  static func text(_ date: Date) -> String {
+  /// Creating one costs as much as four reads of a key.
+  private static let formatter = {
     let formatter = DateFormatter()
     formatter.locale = Locale(identifier: "en_US_POSIX")
     formatter.timeZone = TimeZone(secondsFromGMT: 0)
     formatter.dateFormat = "EEE, dd MMM yyyy HH:mm:ss 'GMT'"
-    return formatter.string(from: date)
-  }
+    return formatter
+  }()
+
+  static func text(_ date: Date) -> String { formatter.string(from: date) }
 }
 
 /// Caches the `Date` header for the current second. Formatting it takes longer than serving a short request.

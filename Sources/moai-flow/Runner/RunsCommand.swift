@@ -55,6 +55,7 @@ struct RunsCommand: ParsableCommand {
 
   struct List: ParsableCommand {
     static let configuration = CommandConfiguration(
+      commandName: "list",
       abstract: "List the attempts on this machine, newest first.",
       discussion: "Piped output has these tab-separated columns: ID, task, agent, phase, time, cost and title.")
 
@@ -88,7 +89,8 @@ struct RunsCommand: ParsableCommand {
   }
 
   struct Show: TargetCommand {
-    static let configuration = CommandConfiguration(abstract: "Show an attempt's outcome, cost and latest changes.")
+    static let configuration = CommandConfiguration(
+      commandName: "show", abstract: "Show an attempt's outcome, cost and latest changes.")
 
     @OptionGroup var argument: RunArgument
     @OptionGroup var output: OutputOptions
@@ -198,6 +200,7 @@ struct RunsCommand: ParsableCommand {
 
   struct Stop: TargetCommand {
     static let configuration = CommandConfiguration(
+      commandName: "stop",
       abstract: "Stop the run or one attempt, and save the work.",
       discussion: """
         Without an argument, all active runs of the swarm stop as after Ctrl-C. If you stop one attempt, its task fails \

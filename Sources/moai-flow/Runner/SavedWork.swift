@@ -33,6 +33,7 @@ enum SavedWork {
 
   struct Saved: ParsableCommand {
     static let configuration = CommandConfiguration(
+      commandName: "saved",
       abstract: "List the saved work of attempts that did not land, oldest first.",
       discussion: "The work stays under refs/moai/attempts/ in the project's repository until you prune it.")
 
@@ -81,6 +82,7 @@ enum SavedWork {
 
   struct Restore: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+      commandName: "restore",
       abstract: "Create a branch with an attempt's work.",
       discussion: "Your current branch and working tree are not changed.")
 
@@ -109,6 +111,7 @@ enum SavedWork {
 
   struct Prune: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
+      commandName: "prune",
       abstract: "Delete saved attempts.", discussion: "Git frees their disk space in a later 'git gc'.")
 
     @Argument(help: "The IDs of attempts, or of tasks for all their attempts.")
