@@ -20,6 +20,7 @@ extension Entry.Action {
     case notificationClaim = 14
     case agentSweep = 15
     case taskSubmission = 18
+    case followingWrite = 19
   }
 
   /// The optional fields that an action has.
@@ -61,7 +62,7 @@ extension Entry.Action {
       begin(.command)
       command.encode(into: &writer)
     case .write(let command, let terms):
-      begin(.write)
+      begin(terms.preceding.isEmpty ? .write : .followingWrite)
       command.encode(into: &writer)
       writer.list(terms.checks) { $0.encode(into: &$1) }
       if let id = terms.settles { writer.varint(UInt64(id)) }
@@ -72,6 +73,7 @@ extension Entry.Action {
       terms.held?.encode(into: &writer)
       terms.effects?.encode(into: &writer)
       if let fingerprint = terms.question?.fingerprint { writer.fixed64(fingerprint) }
+      if !terms.preceding.isEmpty { writer.list(terms.preceding) { $0.encode(into: &$1) } }
     case .conflict(let conflict):
       begin(.conflict)
       Command.state(.write(conflict.checks)).encode(into: &writer)
@@ -129,7 +131,7 @@ extension Entry.Action {
     let flags = Flags(rawValue: try reader.byte("entry.flags"))
     switch Tag(rawValue: number) {
     case .command: self = .command(try Command(from: &reader))
-    case .write:
+    case .write, .followingWrite:
       let command = try Command(from: &reader)
       var terms = WriteTerms(checks: try reader.list("entry.checks", KeyRevision.decode))
       if flags.contains(.settles) { terms.settles = try reader.revision("entry.settles") }
@@ -144,6 +146,10 @@ extension Entry.Action {
       if flags.contains(.held) { terms.held = try HeldChange(from: &reader) }
       if flags.contains(.effects) { terms.effects = try TaskEffects(from: &reader) }
       if flags.contains(.fingerprint) { terms.question?.fingerprint = try reader.fixed64("entry.fingerprint") }
+      if number == Tag.followingWrite.rawValue {
+        terms.preceding = try reader.list("entry.preceding", PrecedingWrite.decode)
+        guard !terms.preceding.isEmpty else { throw reader.failure(.malformed("is empty"), "entry.preceding") }
+      }
       self = .write(command, terms)
     case .conflict:
       var conflict = try RecordedConflict(of: try Command(from: &reader), from: &reader)

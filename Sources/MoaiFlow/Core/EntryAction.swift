@@ -55,6 +55,8 @@ package struct WriteTerms: Sendable, Hashable {
   package var held: HeldChange?
   /// The tasks that the entry adds, and the step that it finishes (rule §9.30).
   package var effects: TaskEffects?
+  /// For the keys that had queued writes when this one was planned, the last of those (rule §4.14).
+  package var preceding: [PrecedingWrite] = []
 }
 
 extension Entry.Action {
@@ -102,6 +104,8 @@ extension Entry.Action {
 
   /// The kept edits that the entry ends together with ``settles``.
   var settledFollowers: [Revision] { if case .write(_, let terms) = self { terms.followers } else { [] } }
+
+  var precedingWrites: [PrecedingWrite] { if case .write(_, let terms) = self { terms.preceding } else { [] } }
 
   /// The changes that the entry submits for approval.
   var pendingChanges: [PendingChange?] { submitted?.changes ?? [] }

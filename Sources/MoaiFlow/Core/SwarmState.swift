@@ -210,6 +210,7 @@ package struct SwarmState: Sendable {
         return try execute(command, of: entry, in: &transaction, expired: expired, event: &event)
       case .write(let command, let terms):
         for id in terms.followers where conflicts[id] == nil { throw DocumentRefusal.unknownConflict(id) }
+        try require(terms.preceding)
         try state.require(terms.checks)
         if let change = terms.held { try requirePremise(of: change, for: entry.writes) }
         let effects = try terms.effects.flatMap { try admit($0, of: command, in: entry) }

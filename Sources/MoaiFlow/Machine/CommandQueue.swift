@@ -36,6 +36,9 @@ struct CommandQueue: Sendable {
   /// The commands of the current batch that have not been applied yet.
   private(set) var written: ArraySlice<Item> = []
 
+  /// Whether the pending commands will be appended in their present order.
+  var keepsOrder: Bool { largeCount == 0 }
+
   /// The agents that are waiting for a reply.
   var authors: Set<AgentID> { Set((written + pending).map(\.entry.author)) }
 

@@ -27,9 +27,10 @@ extension Swarm {
   /// - Parameters:
   ///   - limit: the total time that the operation may wait for events.
   ///   - first: the result of the operation's entry, if it has already taken its first step.
+  ///   - turn: the caller's turn at the keys that the operation writes.
   nonisolated func drive<Local: LocalOperation>(
     _ initial: Local, waiting limit: Duration = .zero, clock: any Clock<Duration> = .continuous,
-    from first: OperationEvent = .begun
+    from first: OperationEvent = .begun, passing turn: WriteTurn? = nil
   ) async throws(SwarmError) -> Local.Answer {
     var operation = initial
     let timeout = limit > .zero ? Timeout(limit, clock) : nil
@@ -38,7 +39,7 @@ extension Swarm {
     var (mayBeCausedByLag, known) = (true, Revision(0))
     while true {
       do throws(SwarmError) {
-        switch try await proceed(with: &operation, event, timeout, clock, since: &known) {
+        switch try await proceed(with: &operation, event, timeout, clock, turn, since: &known) {
         case .done(let answer):
           guard mayBeCausedByLag, operation.mayBeCausedByLag(answer) else { return answer }
           mayBeCausedByLag = false
@@ -68,7 +69,7 @@ extension Swarm {
   /// - Parameter known: set to the revision that the first step sees.
   private func proceed<Local: LocalOperation>(
     with operation: inout Local, _ latest: OperationEvent, _ timeout: Timeout?, _ clock: any Clock<Duration>,
-    since known: inout Revision
+    _ turn: WriteTurn?, since known: inout Revision
   ) async throws(SwarmError) -> Progress<Local.Answer> {
     if case .begun = latest {
       try requireCurrent()
@@ -95,7 +96,7 @@ extension Swarm {
         event = .abandoned
       case .append(let entry, let readsBack):
         guard let stopped = machine.stopped else {
-          return .writing(await commitIfIdle { enqueue(entry, readsBack: readsBack) })
+          return .writing(await commitIfIdle { enqueue(entry, readsBack: readsBack, passing: turn) })
         }
         event = .failed(stopped)
       case .read:

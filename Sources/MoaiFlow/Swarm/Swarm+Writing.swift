@@ -8,9 +8,18 @@ extension Swarm {
 
   /// Queues an entry, even while the swarm is closing. With `readsBack`, the result includes the state that it
   /// produced.
-  func enqueue(_ entry: Entry, readsBack: Bool = false) -> Promise<Result<Aftermath, SwarmError>> {
+  ///
+  /// - Parameter turn: the caller's turn, which the next writer can get once the entry is queued.
+  func enqueue(_ entry: Entry, readsBack: Bool = false, passing turn: WriteTurn? = nil)
+    -> Promise<Result<Aftermath, SwarmError>>
+  {
     let result = Promise<Result<Aftermath, SwarmError>>()
-    step { $0.accept(entry, within: WriteRights.current, readsBack: readsBack, result.keep) }
+    let isQueued = step { machine in
+      let count = machine.queue.pending.count
+      machine.accept(entry, within: WriteRights.current, readsBack: readsBack, result.keep)
+      return machine.queue.pending.count > count
+    }
+    if isQueued, let turn { pass(turn, after: entry) }
     return result
   }
 

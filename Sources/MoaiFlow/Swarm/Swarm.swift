@@ -40,8 +40,8 @@ public actor Swarm {
   let changingSettings = InFlightGate()
   /// Queries and commands have separate replay limits, so that a query never delays a writer.
   let (queryReplays, commandReplays): (ReplaySemaphore, ReplaySemaphore)
-  /// The queues of the keys that are being written as documents.
-  var documentTurns: [StateKey: ReplaySemaphore] = [:]
+  /// For the keys that are being written as documents.
+  var keyWriters: [StateKey: KeyWriters] = [:]
   nonisolated let documentCache: DocumentCache
   /// The monotonic time at which this process opened the swarm.
   nonisolated let openedAt: Int64

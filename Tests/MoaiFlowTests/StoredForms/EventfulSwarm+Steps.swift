@@ -38,4 +38,13 @@ extension EventfulSwarm {
     apply(.task(.release(child, afterMilliseconds: 900_000), epoch))
     apply(.state(.write([])), terms: terms(nil, adding: 1))
   }
+
+  /// A swarm with a step that has handled another one's error.
+  init(handledErrors: Void) throws {
+    self.init(harness: CoreHarness())
+    let token = LeaseToken(task: TaskID(epoch: epoch, revision: next), epoch: epoch, revision: next)
+    apply(.task(.begin(TaskSpecification(payload: 1), leaseMilliseconds: 60_000), epoch))
+    let effects = TaskEffects(step: .init(name: "refund", value: 1, handles: ["book"]), tasks: [])
+    apply(.task(.write(token, []), epoch), terms: WriteTerms(effects: effects))
+  }
 }

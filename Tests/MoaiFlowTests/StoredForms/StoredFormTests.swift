@@ -81,7 +81,8 @@ import Testing
       + Self.lines(of: EventfulSwarm(heldValues: ())) + Self.lines(of: EventfulSwarm(editTimes: ()))
       + Self.lines(of: EventfulSwarm(taskLimits: ()))
       + Self.lines(of: EventfulSwarm(scopes: ())) + Self.lines(of: EventfulSwarm(requests: ()))
-    try expect(now + Self.lines(of: EventfulSwarm(steps: ())), in: "stored-forms.txt")
+    let later = try Self.lines(of: EventfulSwarm(steps: ())) + Self.lines(of: EventfulSwarm(precedingWrites: ()))
+    try expect(now + later + Self.lines(of: EventfulSwarm(handledErrors: ())), in: "stored-forms.txt")
   }
 
   /// The journals of `old-versions.txt`, which earlier releases wrote.

@@ -82,7 +82,7 @@ extension DocumentVersions {
   func sentValue(at revision: Revision) async throws(SwarmError) -> StateValue? {
     var patches: [DocumentPatch] = []
     var position = revision
-    var value = cache.value(at: place(position, .sent))
+    var value = cached(position, .sent)
     while value == nil {
       guard patches.count < DocumentVersions.recipeLimit else {
         throw DocumentVersions.staleBase("it follows \(DocumentVersions.recipeLimit) writes without a read")
@@ -97,10 +97,10 @@ extension DocumentVersions {
         break
       }
       position = origin.revision
-      value = cache.value(at: place(position, .sent))
+      value = cached(position, .sent)
     }
     for patch in patches.reversed() { value = try? patch.applied(to: value) }
-    if let value, !patches.isEmpty { cache.note(value, at: place(revision, .sent), bytes: value.encodedSize) }
+    if let value, !patches.isEmpty { remember(value, at: revision, .sent, bytes: value.encodedSize) }
     return value
   }
 }

@@ -94,12 +94,21 @@ struct DocumentVersions: Sendable {
       key: snapshot.key, revision: revision, kind: kind, horizon: revision > snapshot.horizon ? 0 : snapshot.horizon)
   }
 
+  /// The cache is shared, so it holds only the versions that are in the journal.
+  func cached(_ revision: Revision, _ kind: DocumentCache.Place.Kind = .stored) -> StateValue? {
+    snapshot.isStored(revision) ? cache.value(at: place(revision, kind)) : nil
+  }
+
+  func remember(_ value: StateValue, at revision: Revision, _ kind: DocumentCache.Place.Kind = .stored, bytes: Int) {
+    if snapshot.isStored(revision) { cache.note(value, at: place(revision, kind), bytes: bytes) }
+  }
+
   /// The value in the snapshot. It is cached, because it is about to become the base of other writers.
   func currentValue() -> StateValue? {
     guard let record = snapshot.record else { return nil }
-    if let known = cache.value(at: place(snapshot.revision)) { return known }
+    if let known = cached(snapshot.revision) { return known }
     let value = record.view(snapshot.agents)
-    cache.note(value, at: place(snapshot.revision), bytes: snapshot.size)
+    remember(value, at: snapshot.revision, bytes: snapshot.size)
     return value
   }
 
@@ -109,10 +118,10 @@ struct DocumentVersions: Sendable {
   func value(at revision: Revision) async throws(SwarmError) -> StateValue? {
     if revision == 0 { return nil }
     if revision >= snapshot.unchangedSince { return currentValue() }
-    if let known = cache.value(at: place(revision)) { return known }
+    if let known = cached(revision) { return known }
     var value = try await undoingPatches(after: revision)
     if value == nil { value = try await acrossPlainWrites(at: revision) }
-    if let value { cache.note(value, at: place(revision), bytes: value.encodedSize) }
+    if let value { remember(value, at: revision, bytes: value.encodedSize) }
     return value
   }
 
@@ -126,7 +135,7 @@ struct DocumentVersions: Sendable {
       guard let link = try await link(at: position), link.previous > 0 else { return nil }
       pending.append(link)
       position = link.previous
-      if let known = cache.value(at: place(position)) {
+      if let known = cached(position) {
         value = known
         pending = []
       } else if position <= revision || pending.count == DocumentVersions.pendingLimit {
@@ -151,6 +160,7 @@ struct DocumentVersions: Sendable {
   /// Nil if the entry is behind the horizon.
   func link(at revision: Revision) async throws(SwarmError) -> DocumentLink? {
     guard revision > snapshot.horizon else { return nil }
+    guard snapshot.isStored(revision) else { return snapshot.queuedLinks.first { $0.revision == revision } }
     if let known = cache.link(of: snapshot.key, at: revision) { return known }
     let stored: JournalEntry?
     do { stored = try await journal.read(after: revision - 1, entryLimit: 1, byteLimit: 1).first } catch .trimmed {

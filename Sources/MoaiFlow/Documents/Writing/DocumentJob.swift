@@ -108,6 +108,14 @@ struct DocumentJob: Sendable {
     }
   }
 
+  /// Whether the job can be planned against writes that are only queued.
+  var canFollowQueuedWrites: Bool {
+    switch origin {
+    case .request, .copyEdit: requests.needsSnapshots
+    case .settlement, .submission, .approval: false
+    }
+  }
+
   /// The keys whose writers take turns, in the order in which they wait: the documents and the checked keys, or all
   /// keys if there are none.
   var keys: [StateKey] {

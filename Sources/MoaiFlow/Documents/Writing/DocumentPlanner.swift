@@ -15,7 +15,7 @@ struct DocumentPlanner: Sendable {
   struct Plan: Sendable {
     /// With patches in place of the document writes.
     let writes: [WriteRequest]
-    let stage: Request.Stage
+    var stage: Request.Stage
     /// What the author had seen of each document.
     var sights: [StateKey: DocumentSight] = [:]
     /// The job's checks, in the form that needs no history.

@@ -14,8 +14,12 @@ struct JobSnapshots: Sendable {
   let needsRehearsal: Bool
 
   /// - Throws: the refusal of a document write that does not fit its key.
-  init(of job: DocumentJob, in swarm: borrowing SwarmMachine) throws(SwarmError) {
-    documents = try swarm.snapshots(for: job.requests)
+  init(of job: DocumentJob, in swarm: borrowing SwarmMachine, forecasts: [StateKey: KeyForecast] = [:])
+    throws(SwarmError)
+  {
+    var documents = try swarm.snapshots(for: job.requests)
+    for (key, forecast) in forecasts { documents[key]?.adopt(forecast) }
+    self.documents = documents
     needsRehearsal = swarm.core.settings.settings.firstNeedingRehearsal(of: job.writes.lazy.map(\.key)) != nil
     for write in job.writes {
       guard let document = write.document, let snapshot = documents[write.key] else { continue }
@@ -38,6 +42,7 @@ struct JobSnapshots: Sendable {
 struct SnapshotOperation: LocalOperation {
   let job: DocumentJob
   let command: SubmittedCommand
+  var forecasts: [StateKey: KeyForecast] = [:]
 
   var agent: AgentID? { command.request.author }
 
@@ -46,7 +51,7 @@ struct SnapshotOperation: LocalOperation {
   > {
     if let stopped = swarm.stopped { throw stopped }
     if try swarm.knownOutcome(of: command.request, command.id, command.hash) != nil { return .done(nil) }
-    do { return .done(try JobSnapshots(of: job, in: swarm)) } catch {
+    do { return .done(try JobSnapshots(of: job, in: swarm, forecasts: forecasts)) } catch {
       throw swarm.answer(to: command.id, by: command.request.author, after: error)
     }
   }

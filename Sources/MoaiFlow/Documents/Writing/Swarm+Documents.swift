@@ -32,8 +32,8 @@ extension Swarm {
       return SubmittedCommand(request: request, id: id, hash: request.hash())
     }
     do throws(SwarmError) {
-      return try await inTurn(at: job.keys) { () throws(SwarmError) in
-        try await merge(job, for: command, readsBack: readsBack)
+      return try await withTurn(at: job.keys) { turn throws(SwarmError) in
+        try await merge(job, for: command, in: turn, readsBack: readsBack)
       }
     } catch .refused(let refusal) {
       guard request.id != nil, let action = refusal.actionUsingUpID else {
@@ -44,15 +44,24 @@ extension Swarm {
     }
   }
 
-  private nonisolated func merge(_ job: DocumentJob, for command: SubmittedCommand, readsBack: Bool)
-    async throws(SwarmError) -> Aftermath
-  {
+  private nonisolated func merge(
+    _ job: DocumentJob, for command: SubmittedCommand, in turn: WriteTurn, readsBack: Bool
+  ) async throws(SwarmError) -> Aftermath {
     let request = command.request
+    var forecasts: [StateKey: KeyForecast] = [:]
+    if job.canFollowQueuedWrites, request.question == nil, request.held == nil {
+      forecasts = try await take(turn, for: job)
+    } else {
+      try await holdAlone(turn)
+    }
     let memory = options.memory?.reservation(for: .work, of: name)
     defer { memory?.release() }
     let question = request.question == nil ? nil : try await preparedQuestion(of: command)
-    for _ in 0..<Swarm.mergeAttempts {
-      guard let plan = try await plan(job, for: command, memory) else {
+    for number in 0..<Swarm.mergeAttempts {
+      let followed = forecasts.isEmpty ? nil : await plan(job, for: command, memory, after: forecasts)
+      if followed == nil, number > 0 || !forecasts.isEmpty { try await holdAlone(turn) }
+      forecasts = [:]
+      guard let plan = followed == nil ? try await plan(job, for: command, memory) : followed else {
         let known = RequestOperation(request, id: command.id, readsBack: readsBack)
         guard case .decided(let aftermath) = try await drive(known) else { continue }
         return aftermath
@@ -78,7 +87,8 @@ extension Swarm {
         terms.checks += rehearsal.unguardedKeys
         planned.stage = .planned(terms)
       }
-      let attempt = try await drive(RequestOperation(planned, id: command.id, hash: command.hash, readsBack: readsBack))
+      let operation = RequestOperation(planned, id: command.id, hash: command.hash, readsBack: readsBack)
+      let attempt = try await drive(operation, passing: turn)
       guard case .decided(let aftermath) = attempt, !aftermath.outcome.result.isOvertaken else { continue }
       documentCache.note(plan, by: request.author, aftermath.outcome)
       return aftermath
@@ -86,12 +96,29 @@ extension Swarm {
     throw .busy
   }
 
+  /// Plans a job against the results of queued writes.
+  ///
+  /// Returns nil for any refusal or conflict. It would show values that are not on disk yet, and may never be.
+  private nonisolated func plan(
+    _ job: DocumentJob, for command: SubmittedCommand, _ memory: MemoryAccount.Reservation?,
+    after forecasts: [StateKey: KeyForecast]
+  ) async -> DocumentPlanner.Plan? {
+    guard var plan = try? await plan(job, for: command, memory, forecasts: forecasts), !plan.needsRehearsal,
+      case .planned(var terms) = plan.stage,
+      plan.writes.allSatisfy({ forecasts[$0.key] == nil || $0.isIndependentOfStoredValue })
+    else { return nil }
+    terms.preceding = forecasts.values.map(\.last).sorted { $0.key < $1.key }
+    plan.stage = .planned(terms)
+    return plan
+  }
+
   /// Returns nil if the outcome is already known. The snapshots end here, so that applying the entry copies nothing.
-  private nonisolated func plan(_ job: DocumentJob, for command: SubmittedCommand, _ memory: MemoryAccount.Reservation?)
-    async throws(SwarmError)
-    -> DocumentPlanner.Plan?
-  {
-    guard let snapshots = try await drive(SnapshotOperation(job: job, command: command)) else { return nil }
+  private nonisolated func plan(
+    _ job: DocumentJob, for command: SubmittedCommand, _ memory: MemoryAccount.Reservation?,
+    forecasts: [StateKey: KeyForecast] = [:]
+  ) async throws(SwarmError) -> DocumentPlanner.Plan? {
+    let operation = SnapshotOperation(job: job, command: command, forecasts: forecasts)
+    guard let snapshots = try await drive(operation) else { return nil }
     do {
       try await reserveMemory(forDocuments: snapshots.documents.values.reduce(0) { $0 + $1.size }, in: memory)
       return try await plan(job, by: command.request.author, from: snapshots)
@@ -117,7 +144,8 @@ extension Swarm {
 
   nonisolated func versions(of snapshot: DocumentSnapshot) -> DocumentVersions {
     DocumentVersions(snapshot: snapshot, journal: journal, cache: documentCache) { revision throws(SwarmError) in
-      try await self.pastValue(of: snapshot, at: revision)
+      guard snapshot.queuedLinks.isEmpty else { throw DocumentVersions.staleBase("the key has queued writes") }
+      return try await self.pastValue(of: snapshot, at: revision)
     }
   }
 
@@ -136,35 +164,15 @@ extension Swarm {
     return try await PastKey(snapshot: snapshot, revision: revision, journal: past, indexer: options.historyIndexer)
       .value()
   }
+}
 
-  /// Runs `body` after this process's earlier writers of the keys, so that n writers cost n merges.
-  ///
-  /// - Parameter keys: in ascending order, which rules out a deadlock.
-  nonisolated func inTurn<Value: Sendable>(at keys: [StateKey], _ body: () async throws(SwarmError) -> Value)
-    async throws(SwarmError) -> Value
-  {
-    try await takeTurns(at: keys)
-    let result: Result<Value, SwarmError>
-    do { result = .success(try await body()) } catch { result = .failure(error) }
-    await endTurns(at: keys)
-    return try result.get()
-  }
-
-  private func takeTurns(at keys: [StateKey]) async throws(SwarmError) {
-    for (index, key) in keys.enumerated() {
-      let queue = documentTurns[key] ?? ReplaySemaphore(permits: 1, options)
-      documentTurns[key] = queue
-      do { try await queue.enter() } catch {
-        endTurns(at: Array(keys[..<index]))
-        throw error
-      }
-    }
-  }
-
-  private func endTurns(at keys: [StateKey]) {
-    for key in keys {
-      documentTurns[key]?.leave()
-      if documentTurns[key]?.isFree == true { documentTurns[key] = nil }
+extension WriteRequest {
+  /// Whether its entry can be built without the key's stored value. Other plain writes are compared with that value.
+  fileprivate var isIndependentOfStoredValue: Bool {
+    switch change {
+    case .planned: true
+    case .plain(.operations(let operations)): operations.allSatisfy { $0.type == .counter }
+    default: false
     }
   }
 }

@@ -262,7 +262,9 @@ struct PlainModel {
     case .command(.task(.create(let specification), _)): return add(specification, by: entry) { $0.decide(entry) }
     case .command, .settingsChange, .approval, .selectiveClaim, .erasure: return decide(entry)
     case .write(_, let terms):
-      guard terms.checks.allSatisfy({ keys[$0.key]?.revision ?? 0 == $0.revision }) else {
+      guard terms.checks.allSatisfy({ keys[$0.key]?.revision ?? 0 == $0.revision }),
+        terms.preceding.allSatisfy({ remembered["\($0.author) \($0.id.high) \($0.id.low)"]?.revision == $0.revision })
+      else {
         return .refused(.changedSincePlanned)
       }
       let before = tasks
