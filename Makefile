@@ -55,8 +55,8 @@ demo: setup ## build moai-flow, and run both demos in a temporary folder
 	@echo
 	@# With too old a git, the runner's demo says so and exits with 2. The build is still ready to use.
 	@.build/$(DEMO_CONFIGURATION)/moai-flow demo run || [ $$? = 2 ]
-	@printf '\nTo use this build and the Python client in your shell, run:\n  export PATH="%s:$$PATH" PYTHONPATH="%s"\n' \
-	  '$(CURDIR)/.build/$(DEMO_CONFIGURATION)' '$(CURDIR)/clients/python/src'
+	@printf '\nTo use this build and the Python client in your shell, run:\n  export PATH="%s:$$PATH"\n  %s\n  pip install "%s"\n' \
+	  '$(CURDIR)/.build/$(DEMO_CONFIGURATION)' 'python3 -m venv .venv && . .venv/bin/activate' '$(CURDIR)/clients/python'
 
 .PHONY: desk
 desk: setup ## build moai-flow, and run Examples/SupportDesk with its data in .build-desk
@@ -226,18 +226,21 @@ bench-status: setup ## measure moai-flow status with 10,000 tasks
 
 .PHONY: bench-retention
 bench-retention: setup ## measure disk and memory use over 500,000 tasks, with retention set
+	@Tools/python.sh
 	@Tools/build --configuration release --product moai-flow
-	PYTHONPATH=clients/python/src python3 -B Tools/bench/retention .build/release/moai-flow
+	PYTHONPATH=clients/python/src .build-python/bin/python -B Tools/bench/retention .build/release/moai-flow
 
 .PHONY: bench-undo
 bench-undo: setup ## measure how the cost of an undo grows with the swarm, the journal and the document
+	@Tools/python.sh
 	@Tools/build --configuration release --product moai-flow
-	PYTHONPATH=clients/python/src python3 -B Tools/bench/undo .build/release/moai-flow
+	PYTHONPATH=clients/python/src .build-python/bin/python -B Tools/bench/undo .build/release/moai-flow
 
 .PHONY: bench-growth
 bench-growth: setup ## measure memory and disk use over 400 simulated days of short-lived agents, with retention set
+	@Tools/python.sh
 	@Tools/build --configuration release --product moai-flow
-	PYTHONPATH=clients/python/src python3 -B Tools/bench/growth .build/release/moai-flow
+	PYTHONPATH=clients/python/src .build-python/bin/python -B Tools/bench/growth .build/release/moai-flow
 
 .PHONY: bench-documents
 bench-documents: setup ## measure documents, or only PART=disk, scaling, old-base, worst, schemas, writers or takers
@@ -284,9 +287,10 @@ bench-copies: setup ## compare synchronized copies with pycrdt-websocket
 
 .PHONY: bench-collections
 bench-collections: setup ## measure collections with 10,000 rows, and 100 users' lists of 100,000 keys
+	@Tools/python.sh
 	@Tools/build --configuration release --product moai-flow
 	@Tools/typescript build
-	PYTHONPATH=clients/python/src python3 -B Tools/bench/live-collections .build/release/moai-flow
+	PYTHONPATH=clients/python/src .build-python/bin/python -B Tools/bench/live-collections .build/release/moai-flow
 	python3 -B Tools/bench/large-collections .build/release/moai-flow
 
 .PHONY: bench-streams

@@ -1,7 +1,8 @@
 """Agents vote on competing plans. If a vote times out, the latest proposal wins. An offline agent then catches up.
 
     moai-flow serve --data swarm-data &
-    PYTHONPATH=clients/python python3 Examples/Python/decide.py http://127.0.0.1:8420
+    pip install ./clients/python
+    python3 Examples/Python/decide.py http://127.0.0.1:8420
 """
 
 import os

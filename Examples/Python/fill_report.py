@@ -1,7 +1,8 @@
 """Three agents fill in one pydantic document while you edit it in the dashboard. It needs pydantic 2.
 
     moai-flow serve --data swarm-data &
-    PYTHONPATH=clients/python python3 Examples/Python/fill_report.py http://127.0.0.1:8420
+    pip install ./clients/python
+    python3 Examples/Python/fill_report.py http://127.0.0.1:8420
 
 The agents work for two minutes, or until you set the report's status to "done".
 """

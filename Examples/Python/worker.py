@@ -1,7 +1,8 @@
 """A worker that shares a counter and a map with other workers, which can be written in any language.
 
     moai-flow serve --data swarm-data &
-    PYTHONPATH=clients/python python3 Examples/Python/worker.py http://127.0.0.1:8420 bob 5 5
+    pip install ./clients/python
+    python3 Examples/Python/worker.py http://127.0.0.1:8420 bob 5 5
 
 This does 5 pieces of work, then waits until all workers together have done 5. To make two workers wait for each
 other, start both with `5 10`. For a worker that processes the task queue, see docs/work/Workers.md.

@@ -1,6 +1,7 @@
 """A research workflow that survives crashes. Kill it at any point, and start it again with the same folder.
 
-    PYTHONPATH=clients/python/src python3 Examples/Research/research.py [FOLDER]
+    pip install ./clients/python
+    python3 Examples/Research/research.py [FOLDER]
 
 The model, the reviewers and the editor are scripted, so it needs no API key.
 """

@@ -37,7 +37,7 @@ struct VersionTests {
   @Test("Tools/version and the Python and TypeScript clients have the same version")
   func packages() throws {
     #expect(try Checkout.output(of: "Tools/version") == Release.version + "\n")
-    let client = try Checkout.output(of: "cat", "clients/python/moaiflow.py")
+    let client = try Checkout.output(of: "cat", "clients/python/src/moaiflow/_core/release.py")
     #expect(
       client.contains("\n__version__ = \"\(Release.version)\"\n"),
       "'Tools/version \(Release.version)' writes it there")

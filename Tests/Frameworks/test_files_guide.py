@@ -10,6 +10,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
+from bare_python import run_bare
 from harness import CLIENT, ROOT, HubTestCase
 
 DOCUMENTED_ADDRESS = "http://127.0.0.1:8420"
@@ -41,10 +42,7 @@ class FilesGuideTests(HubTestCase):
 
     def test_a_missing_extra_names_the_pip_command(self):
         for extra in ("deepagents", "anthropic"):
-            # -S hides all installed packages.
-            command = [sys.executable, "-B", "-E", "-S", "-c", f"import moaiflow.{extra}"]
-            result = subprocess.run(
-                command, cwd=CLIENT / "src", capture_output=True, text=True, timeout=60, check=False)
+            result = run_bare(f"import moaiflow.{extra}")
             self.assertRegex(result.stderr.splitlines()[-1], rf"^ImportError: .* pip install 'moaiflow\[{extra}\]'$")
 
     @pytest.mark.slow

@@ -9,6 +9,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
+from bare_python import run_bare
 from harness import CLIENT, ROOT, HubTestCase
 
 EXAMPLES = ROOT / "Examples" / "Python"
@@ -55,8 +56,7 @@ class GuideTests(HubTestCase):
 
     def test_a_missing_extra_names_the_pip_command(self):
         for extra in ("langgraph", "claude"):
-            # -S hides all installed packages.
-            result = run(sys.executable, "-S", "-c", f"import moaiflow.{extra}", path=[CLIENT / "src"])
+            result = run_bare(f"import moaiflow.{extra}")
             self.assertRegex(result.stderr.splitlines()[-1], rf"^ImportError: .* pip install 'moaiflow\[{extra}\]'$")
 
     @pytest.mark.slow

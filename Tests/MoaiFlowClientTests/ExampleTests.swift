@@ -22,7 +22,7 @@ struct ExampleTests {
     let swift = try MoaiFlowProcess.program().deletingLastPathComponent().appendingPathComponent("example-worker")
     let python = Self.python("worker.py")
     // Without Python the second one is in Swift, too.
-    let second = Self.hasPython ? python : [swift.path]
+    let second = PythonClient.isAvailable ? python : [swift.path]
     let url = "http://127.0.0.1:\(hub.port)"
     let workers = [
       try Self.start([swift.path, url, "ada", "40", "80"]),
@@ -37,7 +37,7 @@ struct ExampleTests {
 
   @Test(
     "§8.1 §8.5 agents that propose different values vote on them, or let the time run out; one that was away takes the delta",
-    .enabled(if: hasPython, "python3 was not found, so the example was NOT run"))
+    .enabled(if: PythonClient.isAvailable, "Tools/python.sh has not run, so the example was NOT run"))
   func decision() throws {
     let hub = try HubProcess()
     let (status, output) = try Self.finish(try Self.start(Self.python("decide.py") + [hub.url]))
@@ -54,19 +54,15 @@ struct ExampleTests {
   private static let root = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
     .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
 
-  private static let hasPython = (try? finish(try start(["/usr/bin/env", "python3", "--version"])).status) == 0
-
   private static func python(_ example: String) -> [String] {
-    ["/usr/bin/env", "python3", "-B", root.appendingPathComponent("Examples/Python/\(example)").path]
+    ["/usr/bin/env", PythonClient.interpreter, "-B", root.appendingPathComponent("Examples/Python/\(example)").path]
   }
 
   private static func start(_ command: [String]) throws -> (Process, Pipe) {
     let process = Process()
     process.executableURL = URL(fileURLWithPath: command[0])
     process.arguments = Array(command.dropFirst())
-    process.environment = ProcessInfo.processInfo.environment.merging(
-      ["PYTHONPATH": root.appendingPathComponent("clients/python").path]
-    ) { $1 }
+    process.environment = ProcessInfo.processInfo.environment.merging(PythonClient.environment) { $1 }
     let output = Pipe.forChild()
     process.standardOutput = output
     try process.start()

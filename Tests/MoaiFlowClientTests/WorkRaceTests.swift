@@ -20,6 +20,7 @@ struct WorkRaceTests {
 
   @Test(
     "§10.1 §9.3 §9.4 200 tasks, 8 workers, the hub killed three times, two workers killed: each done once, each result written once",
+    .enabled(if: PythonClient.isAvailable, "Tools/python.sh has not run, so the race was NOT run"),
     .timeLimit(.minutes(30)))
   func race() async throws {
     let hub = try HubProcess()
@@ -33,11 +34,11 @@ struct WorkRaceTests {
         ["demo-agent", "--part", "work", "--hub", hub.url, "--as", "swift-\(number)", "--seconds", "0.1"])
     }
     for number in 1...4 {
-      let python = try #require(WorkRaceTests.python, "python3 was not found")
       workers.append(
         try WorkRaceTests.start(
-          python, ["-B", "-c", WorkRaceTests.script, hub.url, "python-\(number)"],
-          ["PYTHONPATH": WorkRaceTests.client.path]))
+          URL(fileURLWithPath: "/usr/bin/env"),
+          [PythonClient.interpreter, "-B", "-c", WorkRaceTests.script, hub.url, "python-\(number)"],
+          PythonClient.environment))
     }
     defer { for worker in workers where worker.isRunning { kill(worker.processIdentifier, SIGKILL) } }
     // Each blow falls when that much is done.
@@ -99,14 +100,6 @@ struct WorkRaceTests {
     try process.start()
     return process
   }
-
-  private static let client = URL(fileURLWithPath: #filePath)
-    .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-    .appendingPathComponent("clients/python")
-
-  private static let python: URL? = (ProcessInfo.processInfo.environment["PATH"] ?? "").split(separator: ":")
-    .map { URL(fileURLWithPath: String($0)).appendingPathComponent("python3") }
-    .first { FileManager.default.isExecutableFile(atPath: $0.path) }
 
   private static let script = """
     import sys

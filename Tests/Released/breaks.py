@@ -63,6 +63,7 @@ BREAKS = [
     Break(("`Entry.command`", "`ops: []`", "`patch`")),
     Break(("`SwarmLimits()`", "8 MiB")),
     # Python
+    Break(("`moaiflow.py`", "httptools", "pip install", "`PYTHONPATH`")),
     Break(("`SecretStr`", "`TypeError`")),
     Break(("plain handler", "`async def`")),
     Break(("pickle",)),

@@ -10,7 +10,7 @@ struct Demo: AsyncParsableCommand {
     commandName: "demo", abstract: "Run a demo of agents sharing state through failures.",
     discussion: """
       Starts a hub on a free port and several agent processes that write concurrently. One agent runs in Python if \
-      python3 is installed.
+      python3 has the moaiflow package.
 
       The hub is killed and restarted during the writes. One agent is disconnected, keeps writing and catches up. \
       Another does not respond to a full sync. Three agents write one document, and the hub merges two writes and \

@@ -2,25 +2,13 @@ import Foundation
 import MoaiFlow
 import MoaiFlowWorkspace
 
-/// The demo's agent in Python: the standard library and `clients/python/moaiflow.py`, nothing else.
+/// The demo's agent in Python.
 enum DemoPython {
-  /// Nil: python3 or the client is not here.
+  /// Returns nil unless the `python3` on the `PATH` can import the client.
   static func writer(hub: String, seconds: Double) throws -> DemoProcess? {
-    guard let client, let python = ProgramPath(ProcessInfo.processInfo.environment).find("python3") else { return nil }
-    return try DemoProcess(
-      "pythonista", [python, "-B", "-c", script, hub, "\(seconds)"], ["PYTHONPATH": client])
-  }
-
-  /// The folder of the client: below where the demo is started, or below a folder that holds this program.
-  private static var client: String? {
-    var places = [URL(fileURLWithPath: FileManager.default.currentDirectoryPath)]
-    var folder = URL(fileURLWithPath: CurrentProgram.path)
-    while folder.path != "/" {
-      folder.deleteLastPathComponent()
-      places.append(folder)
-    }
-    return places.map { $0.appendingPathComponent("clients/python").path }
-      .first { FileManager.default.fileExists(atPath: $0 + "/moaiflow.py") }
+    let probe = try? ChildProcess.run(["python3", "-B", "-c", "from moaiflow import Hub"], timeout: .seconds(60))
+    guard probe?.status == 0 else { return nil }
+    return try DemoProcess("pythonista", ["python3", "-B", "-c", script, hub, "\(seconds)"], [:])
   }
 
   private static let script = """

@@ -19,7 +19,7 @@ struct DemoWriters {
       writers.append(python)
       stage.line("written in Python", python.name)
     } else {
-      stage.note("python3 or the Python client was not found, so all agents run in Swift")
+      stage.note("the Python client is not installed, so all agents run in Swift")
     }
     let away = try DemoProcess(
       "traveller",

@@ -1,6 +1,7 @@
-"""The client as a generated single file, and as an installed package with types."""
+"""The client's generated files, and the client as an installed package with types."""
 
 import inspect
+import os
 import re
 import shutil
 import subprocess
@@ -9,24 +10,16 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import httptools
 import moaiflow
 import pytest
-from real_hub import RealHub
+from bare_python import run_bare
 
 FOLDER = Path(__file__).resolve().parents[1]
 ROOT = FOLDER.parent.parent
 # The tools that `make lint` installs.
 TOOLS = ROOT / ".build-python" / "bin"
 BUILD_OUTPUT = shutil.ignore_patterns("build", "*.egg-info", "__pycache__")
-
-SINGLE_FILE_PROGRAM = """
-import sys
-
-ann = Hub(sys.argv[1]).swarm().join("ann")
-task = ann.add_task("hello")
-ann.work(lambda lease: lease.payload.upper(), until_empty=True)
-print(ann.swarm.task(task["id"])["result"])
-"""
 
 PROGRAM = """
 from collections.abc import Iterator
@@ -69,12 +62,6 @@ def run(*command: object, **options: object) -> subprocess.CompletedProcess[str]
     return subprocess.run([str(part) for part in command], capture_output=True, text=True, check=False, **options)
 
 
-def interpreters() -> list[str]:
-    """This Python, and each other supported version that is on the PATH and works."""
-    others = [shutil.which(f"python3.{minor}") for minor in range(10, 15) if minor != sys.version_info.minor]
-    return [sys.executable, *(path for path in others if path and run(path, "-V").returncode == 0)]
-
-
 def source_files(folder: Path) -> set[Path]:
     files = [*folder.glob("moaiflow/**/*.py"), *folder.glob("moaiflow/py.typed")]
     return {path.relative_to(folder) for path in files}
@@ -95,30 +82,23 @@ class PackageTests(unittest.TestCase):
         shutil.copytree(FOLDER, self.folder / "clients/python", ignore=BUILD_OUTPUT)
         (self.folder / "Tools").mkdir()
         generator = shutil.copy(ROOT / "Tools/generate-python", self.folder / "Tools")
-        for name in ("moaiflow.py", "src/moaiflow/_sync/tasks.py"):
-            edited = self.folder / "clients/python" / name
-            edited.write_text("EDITED = True\n")
-            self.assertIn(name, run(sys.executable, generator, "--check").stderr)
-            self.assertEqual(run(sys.executable, generator).returncode, 0)
-            self.assertEqual(edited.read_bytes(), (FOLDER / name).read_bytes())
+        name = "src/moaiflow/_sync/tasks.py"
+        edited = self.folder / "clients/python" / name
+        edited.write_text("EDITED = True\n")
+        self.assertIn(name, run(sys.executable, generator, "--check").stderr)
+        self.assertEqual(run(sys.executable, generator).returncode, 0)
+        self.assertEqual(edited.read_bytes(), (FOLDER / name).read_bytes())
 
-    def test_the_single_file_is_the_sync_client_and_needs_only_the_standard_library(self) -> None:
-        shutil.copy(FOLDER / "moaiflow.py", self.folder)
-        names = ", ".join(name for name in moaiflow.__all__ if not name.startswith("Async"))
-        hub = RealHub()
-        self.addCleanup(hub.close)
-        program = f"from moaiflow import {names}\n{SINGLE_FILE_PROGRAM}"
-        for python in interpreters():
-            with self.subTest(python):
-                done = run(python, "-E", "-S", "-B", "-c", program, f"http://127.0.0.1:{hub.port}", cwd=self.folder)
-                self.assertEqual((done.stderr, done.stdout), ("", "HELLO\n"))
+    def test_both_clients_need_only_httptools(self) -> None:
+        done = run_bare("import moaiflow; moaiflow.Hub(); moaiflow.AsyncHub(); print('imported')")
+        self.assertEqual(done.stdout, "imported\n", done.stderr)
 
-    def test_neither_client_needs_another_package(self) -> None:
-        program = "import moaiflow; moaiflow.Hub(); moaiflow.AsyncHub(); print('imported')"
-        for python in interpreters():
-            with self.subTest(python):
-                done = run(python, "-E", "-S", "-B", "-c", program, cwd=FOLDER / "src")
-                self.assertEqual(done.stdout, "imported\n", done.stderr)
+    @pytest.mark.slow
+    def test_the_demo_has_a_python_agent_if_the_client_is_installed(self) -> None:
+        environment = os.environ | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
+        done = run(os.environ["MOAI_FLOW"], "demo", "--agents", "2", "--seconds", "1", env=environment, cwd=self.folder)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertIn("pythonista", done.stdout)
 
     def test_both_clients_have_the_same_methods_and_arguments(self) -> None:
         def interface(cls: type) -> dict[str, list[str]]:
@@ -129,13 +109,6 @@ class PackageTests(unittest.TestCase):
             if name.startswith("Async"):
                 twin = getattr(moaiflow, name.removeprefix("Async"))
                 self.assertEqual(interface(getattr(moaiflow, name)), interface(twin))
-
-    @pytest.mark.slow
-    @unittest.skipUnless((TOOLS / "mypy").exists(), "`make lint` was not run, so the single file was NOT type-checked")
-    def test_the_single_file_passes_a_strict_type_check(self) -> None:
-        shutil.copy(FOLDER / "moaiflow.py", self.folder)
-        checked = run(TOOLS / "mypy", "--strict", "moaiflow.py", cwd=self.folder)
-        self.assertEqual(checked.returncode, 0, checked.stdout)
 
     def test_help_shows_all_that_is_there_for_users(self) -> None:
         """and `import *` brings it"""
@@ -161,6 +134,8 @@ class PackageTests(unittest.TestCase):
         self.assertNotIn("eprecat", installed.stdout + installed.stderr)
         self.assertEqual(source_files(packages), source_files(FOLDER / "src"))
         self.assertIn("[pytest11]\nmoaiflow = moaiflow.pytest_plugin", next(packages.glob("*/entry_*.txt")).read_text())
+        self.assertIn("\nRequires-Dist: httptools>=", next(packages.glob("*/METADATA")).read_text())
+        (packages / "httptools").symlink_to(Path(httptools.__file__).parent)
         python = self.folder / "user" / "bin" / "python"
         self.assertEqual(run(python, "-c", "import moaiflow", cwd=self.folder).returncode, 0)
         program = self.folder / "program.py"

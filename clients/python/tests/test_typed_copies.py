@@ -7,14 +7,12 @@ import datetime
 import enum
 import pickle
 import random
-import subprocess
-import sys
 import uuid
-from pathlib import Path
 from typing import Annotated, Any, Literal
 
 import pydantic
 import pytest
+from bare_python import run_bare
 from moaiflow import AsyncHub, InvalidDocument, MergeRule
 from pydantic import AliasChoices, AliasPath, BaseModel, ConfigDict, Field, RootModel, SecretStr
 from pydantic.alias_generators import to_camel
@@ -278,8 +276,8 @@ with moaiflow.Hub("http://127.0.0.1:{self.shared.port}").swarm().join("ann").sta
     with copy.edit() as draft:
         draft.value = Note("a")
 """
-        # That folder has the single file, and -S hides all installed packages.
-        subprocess.run([sys.executable, "-BES", "-c", program], cwd=Path(__file__).parents[1], check=True, timeout=60)
+        done = run_bare(program)
+        self.assertEqual(done.returncode, 0, done.stderr)
         self.assertEqual(self.swarm.state.value("note"), {"text": "a"})
 
 

@@ -11,8 +11,7 @@
     for batch in swarm.state.follow():      # the current state, then each change
         print(batch.changes)
 
-`Hub` blocks. `AsyncHub` has the same methods for asyncio, and is not part of the single file. Both need only the
-standard library.
+`Hub` blocks. `AsyncHub` has the same methods for asyncio.
 
 Every write carries an idempotency key. If a response is lost, the client retries and the hub applies the write once.
 While the hub is down or busy, or a proxy responds in its place, the client retries with backoff for `patience` seconds
@@ -85,7 +84,7 @@ __all__ = [
     "policy_for",
 ]
 
-# Tracebacks and pickles use the public names, as they do with the single file.
+# Tracebacks and pickles use the public names.
 for _class in (
     Answer, Batch, Change, CollectionChange, CopyChange, CopyStatus, Discarded, EditRejected, HubError, InvalidDocument,
     Lease, LeaseLost, MergeConflict, MergeRule, Merged, NotTheHub, OutOfBounds, PendingChange, PolicyReport,
