@@ -6,6 +6,7 @@ import http.client
 import io
 import itertools
 import random
+import sys
 import types
 import unittest
 
@@ -21,7 +22,7 @@ OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 FRAMED = [
     OK,
     b"HTTP/1.1 100 Continue\r\n\r\n" + OK,
-    b"HTTP/1.1 204\nX: 1\nx: \xe9\n\n",
+    b"HTTP/1.1 204\nY: 1\nx: \xe9\n\n",
     b"HTTP/1.1 304 Same\r\nContent-Length: 9\r\n\r\n",
     b"HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n",
     b"HTTP/1.1 503 No\r\nconnection: Close\r\ncontent-length:1 \r\n\r\n\n",
@@ -58,6 +59,33 @@ class MessageTests(unittest.TestCase):
         cases += [OK.replace(b"Content", header + b"Content") for header in headers]
         for data in [*cases, b"HTTP/1.1 103 Hints\r\n\r\n" * 100 + OK, b"SSH-2.0\r\n"]:
             self.assertIsNone(parse(data, 1000), data[:200])
+
+    def test_endless_chunk_extensions_and_trailers_are_errors(self):
+        for start, filler in ((b"1;", b"a" * 1000), (b"0\r\n", b"X: 1\r\n" * 200)):
+            parser = _ResponseParser()
+            parser.feed(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" + start)
+            with self.assertRaises(http.client.LineTooLong):
+                for _ in range(100):
+                    parser.feed(filler)
+
+    def test_a_second_response_does_not_change_the_first(self):
+        stray = b"HTTP/1.1 500 No\r\nX: 1\r\nContent-Length: 2\r\n\r\nno"
+        for step in range(1, len(OK + stray) + 1):
+            self.assertEqual(parse(OK + stray, step), (200, None, b"ok", False))
+
+    def test_an_interrupt_in_any_function_of_the_parser_reaches_the_caller(self):
+        def interrupt(_frame, event, _argument):
+            if event == "call" and next(countdown) == 0:
+                raise KeyboardInterrupt
+
+        for position in itertools.count():
+            parser, countdown = _ResponseParser(), itertools.count(position, -1)
+            with contextlib.suppress(KeyboardInterrupt):
+                sys.setprofile(interrupt)
+                parser.feed(FRAMED[1])
+                sys.setprofile(None)
+                break
+        self.assertTrue(parser.allows_reuse)
 
     def test_damaged_responses_parse_the_same_in_any_pieces(self):
         generator = random.Random(1)

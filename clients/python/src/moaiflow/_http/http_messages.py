@@ -1,22 +1,23 @@
-"""Encodes HTTP/1.1 requests and parses responses (RFC 9112), without any I/O."""
+"""Encodes HTTP/1.1 requests, and parses responses with httptools (decision 0066), without any I/O."""
 
 from __future__ import annotations
 
 import http.client
-import math
 import re
-from collections.abc import Generator
+import types
+
+import httptools
 
 from .._core.release import _IDENTITY_HEADERS
 from .endpoint import _Endpoint
 from .responses import _Head
 
-_MAX_LINE_BYTES = 65_536
+# The limit for a response's status line and headers, and for whatever separates two parts of its body.
+_MAX_FRAMING_BYTES = 65_536
 _MAX_FIELDS = 128
 _MAX_INTERIM_RESPONSES = 100
-_STATUS_LINE = re.compile(r"\s*(HTTP/\S+)\s+([1-9][0-9][0-9])(?:\s|$)")
-_CHUNK_SIZE = re.compile(r"([0-9a-fA-F]{1,16})[ \t]*(?:;|$)")
-_LENGTH = re.compile(r"([0-9]{1,18})(?:, *\1)*")
+_END_OF_HEAD = re.compile(rb"\n\r?\n")
+_PARSER_ERRORS = (httptools.HttpParserError, httptools.HttpParserUpgrade)
 
 
 def _encode_request(endpoint: _Endpoint, method: str, path: str, headers: dict[str, str], body: bytes | None) -> bytes:
@@ -41,115 +42,105 @@ class _ResponseParser:
         # The part of the body that the caller has not removed yet.
         self.body = bytearray()
         self.is_complete = False
+        # Whether the connection can carry another request, which must not receive any bytes of this response.
+        self.allows_reuse = False
         self._keeps_alive = False
-        self._ends_at_close = False
-        self._has_status = False
-        # The bytes that a body with a Content-Length still lacks.
-        self._missing_bytes: int | None = None
-        self._unparsed = bytearray()
-        # The generator pauses whenever it needs more bytes.
-        self._steps = self._parse()
-
-    @property
-    def allows_reuse(self) -> bool:
-        """Whether the connection can carry another request, which must not receive any bytes of this response."""
-        return self.is_complete and self._keeps_alive and not self._unparsed
+        self._interim_responses = 0
+        self._taken_bytes = 0
+        # The bytes that have arrived since the body last grew.
+        self._framing_bytes = 0
+        self._start_message()
 
     def feed(self, data: bytes) -> None:
-        self._unparsed += data
-        next(self._steps, None)
+        while self.head is None:
+            if not data:
+                return
+            data = self._feed_head(data)
+        size = len(self.body)
+        try:
+            self._parser.feed_data(data)
+        except _PARSER_ERRORS:
+            if self._unended:
+                raise http.client.IncompleteRead(bytes(self.body)) from None
+            # Stray bytes follow the response.
+            self._keeps_alive = False
+        if not self._unended:
+            self.is_complete, self.allows_reuse = True, self._keeps_alive
+            return
+        self._framing_bytes = 0 if len(self.body) > size else self._framing_bytes + len(data)
+        if self._framing_bytes > _MAX_FRAMING_BYTES:
+            raise http.client.LineTooLong("a chunk's size or the trailers")
 
     def feed_end(self) -> None:
         """Handles the orderly end of the connection."""
-        if not self._has_status:
-            if not self._unparsed:
+        if self.head is None:
+            if not self._head_bytes:
                 raise http.client.RemoteDisconnected("Remote end closed connection without response")
-            _parse_status(self._unparsed.decode("latin-1"))
-        if not (self.is_complete or self._ends_at_close):
-            raise http.client.IncompleteRead(bytes(self.body), self._missing_bytes)
+            raise self._head_error(http.client.IncompleteRead(b""))
+        if self.is_complete:
+            return
+        encoding, length = self.head.header("Transfer-Encoding"), self.head.header("Content-Length")
+        if encoding and encoding.lower().endswith("chunked"):
+            raise http.client.IncompleteRead(bytes(self.body))
+        if length and not encoding:
+            raise http.client.IncompleteRead(bytes(self.body), int(length) - self._taken_bytes - len(self.body))
         self.is_complete = True
 
     def take_body(self) -> bytes:
         """Removes and returns the part of the body that has arrived."""
         part = bytes(self.body)
         self.body.clear()
+        self._taken_bytes += len(part)
         return part
 
-    def _parse(self) -> Generator[None, None, None]:
-        for _ in range(_MAX_INTERIM_RESPONSES):
-            self._has_status = False
-            version, status = _parse_status((yield from self._line()))
-            self._has_status = True
-            fields = yield from self._fields()
-            if status >= 200:
-                break
+    def _start_message(self) -> None:
+        self._head_bytes = b""
+        self._fields: dict[bytes, bytes] = {}
+        # Empty once the message has ended.
+        self._unended = [True]
+        # Only built-in functions are safe here. A signal handler could run within a Python function, and httptools
+        # would replace its exception. The second `pop` of `on_message_begin` fails, which stops at stray bytes.
+        self._parser = httptools.HttpResponseParser(types.SimpleNamespace(
+            on_message_begin=[True].pop, on_header=self._fields.__setitem__, on_body=self.body.extend,
+            on_message_complete=self._unended.pop))
+        # `http.client` accepts these too.
+        self._parser.set_dangerous_leniencies(
+            lenient_chunked_length=True, lenient_optional_cr_before_lf=True, lenient_spaces_after_chunk_size=True)
+
+    def _feed_head(self, data: bytes) -> bytes:
+        """Returns the bytes after the headers. Stopping there separates an interim response from the next one."""
+        received = self._head_bytes + data
+        start = len(self._head_bytes)
+        end = _END_OF_HEAD.search(received)
+        head = self._head_bytes = received[:end.end()] if end else received
+        try:
+            self._parser.feed_data(head[start:])
+        except _PARSER_ERRORS as error:
+            raise self._head_error(http.client.HTTPException(f"the response has invalid headers: {error}")) from None
+        if (size := len(head)) > _MAX_FRAMING_BYTES:
+            raise http.client.LineTooLong("the headers")
+        if head.count(b"\n") > _MAX_FIELDS + 1:
+            raise http.client.HTTPException("the response has too many headers")
+        if end is None:
+            return b""
+        status, version = self._parser.get_status_code(), self._parser.get_http_version()
+        if status < 100 or version not in ("1.1", "1.0"):
+            raise self._head_error(http.client.UnknownProtocol(f"HTTP/{version}"))
+        if status >= 200:
+            fields = dict(zip(map(bytes.lower, self._fields), self._fields.values(), strict=True))
+            self.head = _Head(status, fields)
+            # The parser's `should_keep_alive` forgets the headers as soon as a message has ended.
+            is_closing = b"connection" in fields and b"close" in fields[b"connection"].lower()
+            self._keeps_alive = version == "1.1" and not is_closing
         else:
-            raise http.client.HTTPException("the server sends only interim responses")
-        self.head = _Head(status, lambda name: fields.get(name.lower()))
-        if status not in (204, 304):
-            yield from self._content(fields)
-        self._keeps_alive = version != "HTTP/1.0" and "close" not in fields.get("connection", "").lower()
-        self.is_complete = True
+            self._interim_responses += 1
+            if self._interim_responses == _MAX_INTERIM_RESPONSES:
+                raise http.client.HTTPException("the server sends only interim responses")
+            self._start_message()
+        return received[size:]
 
-    def _content(self, fields: dict[str, str]) -> Generator[None, None, None]:
-        if fields.get("transfer-encoding", "").lower().endswith("chunked"):
-            yield from self._chunks()
-        elif "content-length" not in fields:
-            self._ends_at_close = True
-            yield from self._copy(math.inf)
-        elif length := _LENGTH.fullmatch(fields["content-length"]):
-            self._missing_bytes = int(length[1])
-            yield from self._copy(self._missing_bytes)
-        else:
-            raise http.client.HTTPException("the response has an invalid Content-Length")
-
-    def _chunks(self) -> Generator[None, None, None]:
-        while match := _CHUNK_SIZE.match((yield from self._line())):
-            size = int(match[1], 16)
-            if size == 0:
-                yield from self._fields()
-                return
-            yield from self._copy(size)
-            if (yield from self._line()):
-                break
-        raise http.client.IncompleteRead(bytes(self.body))
-
-    def _fields(self) -> Generator[None, None, dict[str, str]]:
-        fields: dict[str, str] = {}
-        for _ in range(_MAX_FIELDS):
-            if not (line := (yield from self._line())):
-                return fields
-            name, _colon, value = line.partition(":")
-            name = name.lower()
-            fields[name] = f"{fields[name]}, {value.strip()}" if name in fields else value.strip()
-        raise http.client.HTTPException("the response has too many headers")
-
-    def _line(self) -> Generator[None, None, str]:
-        while (end := self._unparsed.find(b"\n", 0, _MAX_LINE_BYTES)) < 0:
-            if len(self._unparsed) >= _MAX_LINE_BYTES:
-                raise http.client.LineTooLong("a line of the response")
-            yield
-        line = self._unparsed[:end].decode("latin-1")
-        del self._unparsed[:end + 1]
-        return line.removesuffix("\r")
-
-    def _copy(self, remaining: float) -> Generator[None, None, None]:
-        while True:
-            count = int(min(remaining, len(self._unparsed)))
-            self.body += self._unparsed[:count]
-            del self._unparsed[:count]
-            remaining -= count
-            if self._missing_bytes is not None:
-                self._missing_bytes -= count
-            if remaining == 0:
-                return
-            yield
-
-
-def _parse_status(line: str) -> tuple[str, int]:
-    """Returns the version and the status code."""
-    if not (start := _STATUS_LINE.match(line)):
-        raise http.client.BadStatusLine(line)
-    if not start[1].startswith("HTTP/1."):
-        raise http.client.UnknownProtocol(start[1])
-    return start[1], int(start[2])
+    def _head_error(self, error: http.client.HTTPException) -> http.client.HTTPException:
+        """Returns `error`, unless the response does not even have a status."""
+        if self._parser.get_status_code() >= 100:
+            return error
+        return http.client.BadStatusLine(self._head_bytes.partition(b"\n")[0].decode("latin-1").removesuffix("\r"))

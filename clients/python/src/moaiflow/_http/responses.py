@@ -29,8 +29,13 @@ class _Head:
     """The status and headers of a response."""
 
     status: int
-    # Looks up a header, ignoring case.
-    header: Callable[[str], str | None]
+    # By lowercase name. A repeated header has only one of its values.
+    fields: dict[bytes, bytes]
+
+    def header(self, name: str) -> str | None:
+        """Looks up a header, ignoring case."""
+        value = self.fields.get(name.lower().encode())
+        return None if value is None else value.decode("latin-1").strip()
 
     @property
     def content_type(self) -> str:
