@@ -36,9 +36,9 @@ def test_later_times_reuse_the_timer_and_only_the_last_one_counts() -> None:
         loop.alarm.set(time, lambda time=time: calls.append(time))
     assert loop.started == 1
     loop.run_until(18)
-    assert (calls, loop.alarm.is_set) == ([], True)
+    assert calls == []
     loop.run_until(19)
-    assert (calls, loop.alarm.is_set, loop.timers) == ([19], False, {})
+    assert (calls, loop.timers) == ([19], {})
 
 
 def test_an_earlier_time_replaces_the_timer() -> None:

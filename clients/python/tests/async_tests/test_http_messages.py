@@ -154,7 +154,7 @@ class ConnectionTests(unittest.IsolatedAsyncioTestCase):
         size = 8 << 20
         transport, endpoint = await self.serve(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % size + bytes(size))
         download = await transport.open(endpoint, "GET", "/", {}, timeout=30, connect_timeout=30, waits=_Waits())
-        await until(lambda: not download._socket.is_reading())
+        await until(lambda: not download._exchange._socket.is_reading())
         while chunk := await download.read(30):
             self.assertLess(len(chunk), 2 << 20)
             size -= len(chunk)

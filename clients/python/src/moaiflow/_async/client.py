@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any
 from .._core.encoding import _encode_json, _query_string
 from .._core.errors import HubError, WaitEnded
 from .._core.models import JSON, _ConsistencyLevel
-from .._core.release import _IDENTITY_HEADERS
 from .._http.consistency import _Consistency
 from .._http.endpoint import _PROBE_TIMEOUT, _default_endpoints, _Endpoint, _parse_endpoints
 from .._http.folder import _FolderHub
@@ -83,7 +82,8 @@ class _AsyncClient:
         A refused token is renewed once. Only a call that passes an infinite `patience` waits for a valid one.
         """
         route = path
-        path += _query_string(query)
+        if query:
+            path += _query_string(query)
         wait_end = time.monotonic() + wait_ms / 1000
         headers = dict(headers or {})
         data = None
@@ -98,7 +98,7 @@ class _AsyncClient:
         timeout = (timeout or self.timeout) + wait_ms / 1000
         outlasts_refusals = patience == math.inf
         patience = self.patience if patience is None else patience
-        backoff = _Backoff(patience)
+        backoff: _Backoff | None = None
         may_be_applied = is_ambiguous = False
         while True:
             endpoint = self._endpoint
@@ -106,6 +106,7 @@ class _AsyncClient:
                 return await self._attempt(
                     endpoint, method, path, data, headers, timeout=timeout, waits=waits, reuse=is_idempotent, has=has)
             except _AttemptFailed as failure:
+                backoff = backoff or _Backoff(patience)
                 may_be_applied = may_be_applied or not failure.had_no_effect
                 is_ambiguous = is_ambiguous or (is_write and failure.is_ambiguous)
                 is_final = self._is_permanent(failure) or not (is_idempotent or failure.had_no_effect)
@@ -128,6 +129,7 @@ class _AsyncClient:
                     elif query and "wait_ms" in query:
                         path = route + _query_string(query | {"wait_ms": wait_ms})
                     continue
+                backoff = backoff or _Backoff(patience)
                 if outlasts_refusals and error._awaits_token and await self._back_off(backoff, waits):
                     continue
                 error._was_retried = may_be_applied
@@ -205,7 +207,8 @@ class _AsyncClient:
         """Sends a request once. Raises HubError if the hub rejects it, and _AttemptFailed for any other failure."""
         try:
             for is_repeated in (False, True):
-                credential = await _credential_from(self._tokens, min(timeout, self.timeout), waits)
+                credential = self._tokens.current or await _credential_from(
+                    self._tokens, min(timeout, self.timeout), waits)
                 response = await self._exchange(
                     method, path, data, headers | credential.headers, endpoint, timeout, waits, reuse)
                 if response.head.status != 401 or is_repeated or not self._tokens.discard(credential):
@@ -224,7 +227,7 @@ class _AsyncClient:
         waits: _Waits | None, reuse: bool,
     ) -> _Response:
         head, body = await self._runtime.transport.request(
-            endpoint, method, path, data, headers | self._common_headers(endpoint, method, path), timeout=timeout,
+            endpoint, method, path, data, headers | self._consistency.headers(method, path), timeout=timeout,
             connect_timeout=self._connect_timeout(timeout), waits=waits, reuse=reuse)
         response = _Response.decode(head, body)
         self._record(path, head)
@@ -236,7 +239,7 @@ class _AsyncClient:
     ) -> _AsyncDownload:
         """Sends a request once, and returns a response of `content_type` that the caller must read and close."""
         waits = waits or self._runtime.waits
-        headers = headers | self._common_headers(endpoint, method, path)
+        headers = headers | self._consistency.headers(method, path)
         try:
             for is_repeated in (False, True):
                 credential = await _credential_from(self._tokens, self.timeout, waits)
@@ -282,7 +285,7 @@ class _AsyncClient:
         timeout = min(self.timeout, _VERSION_TIMEOUT)
         try:
             head, body = await self._runtime.transport.request(
-                endpoint, "GET", "/healthz", None, headers | self._common_headers(endpoint, "GET", "/healthz"),
+                endpoint, "GET", "/healthz", None, headers | self._consistency.headers("GET", "/healthz"),
                 timeout=timeout, connect_timeout=self._connect_timeout(timeout), waits=None, reuse=True)
             content = _Response.decode(head, body).content
         except _TRANSPORT_ERRORS as error:
@@ -293,13 +296,8 @@ class _AsyncClient:
     def _connect_timeout(self, timeout: float) -> float:
         return min(timeout, self.timeout, _PROBE_TIMEOUT if len(self._endpoints) > 1 else math.inf)
 
-    def _common_headers(self, endpoint: _Endpoint, method: str, path: str) -> dict[str, str]:
-        headers = _IDENTITY_HEADERS | self._consistency.headers(method, path)
-        if endpoint.hub_id:
-            headers["Moai-Hub"] = endpoint.hub_id
-        return headers
-
     def _record(self, path: str, head: _Head) -> None:
-        stale_ms = head.header("Moai-Stale") or ""
-        self._runtime.transport.staleness = int(stale_ms) / 1000 if stale_ms.isdecimal() else None
-        self._consistency.record(path, head.header("Moai-Cursor"))
+        stale_ms = head.fields.get(b"moai-stale")
+        self._runtime.transport.note_staleness(int(stale_ms) / 1000 if stale_ms and stale_ms.isdigit() else None)
+        if cursor := head.fields.get(b"moai-cursor"):
+            self._consistency.record(path, cursor.decode("latin-1"))

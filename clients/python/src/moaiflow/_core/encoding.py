@@ -33,8 +33,10 @@ def ballot(swarm: str, proposal: Mapping[str, JSON], agent: str, vote: Vote) -> 
 def _encode_json(value: JSON) -> bytes:
     """Encodes a value. If that fails, the error shows the text before the invalid part, to help locate it."""
     try:
-        with contextlib.suppress(TypeError):
+        try:
             return _ENCODER.encode(value).encode()
+        except TypeError:
+            pass
         # Converting the keys copies the value, which few values need.
         value = _with_json_keys(value)
         return _ENCODER.encode(value).encode()

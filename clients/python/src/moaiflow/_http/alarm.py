@@ -20,10 +20,6 @@ class _Alarm:
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at = 0.0
 
-    @property
-    def is_set(self) -> bool:
-        return self._callback is not None
-
     def set(self, due_at: float, callback: Callable[[], None]) -> None:
         self._due_at, self._callback = due_at, callback
         if self._timer is None or due_at < self._timer_at:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import collections
 import functools
 import http.client
 import ssl
@@ -19,7 +20,7 @@ from .retry import _TRANSPORT_ERRORS
 # The limit for concurrent requests that do not wait, so that a large `gather` does not run out of file descriptors.
 # Long polls and streams are not counted, so they cannot starve other calls.
 _MAX_ACTIVE_REQUESTS = 100
-# A connection stops reading when its caller is this many bytes behind.
+# A stream stops reading when its caller is this many bytes behind.
 _MAX_UNREAD_BYTES = 1 << 20
 # The limit for each read, as in asyncio. With 64 KiB, a response of 1 MB takes 15% more CPU time.
 _BUFFER_BYTES = 256 << 10
@@ -40,39 +41,49 @@ class _Connection(asyncio.BufferedProtocol):
         self._pool = pool
         self._response: _ResponseParser | None = None
         self._error: Exception | None = None
-        self._progress = asyncio.Event()
+        self._waiter: asyncio.Future[None] | None = None
+        self._is_stream = self._is_paused = False
 
     @property
     def has_ended(self) -> bool:
         return self._error is not None
 
-    def send(self, request: bytes) -> _ResponseParser:
-        self._response = _ResponseParser()
+    @property
+    def is_waiting(self) -> bool:
+        """Whether a result of `receive` is pending."""
+        return self._waiter is not None and not self._waiter.done()
+
+    def send(self, request: bytes, *, is_stream: bool = False) -> _ResponseParser:
+        self._is_stream = is_stream
         if not self.transport.is_closing():
             self.transport.write(request)
+        # The hub is already at work while this parser is made.
+        self._response = _ResponseParser()
         return self._response
 
-    async def receive(self) -> None:
+    def receive(self) -> asyncio.Future[None]:
         """Waits for more bytes or for the end of the connection. Raises if it has already ended."""
         if self._error is not None:
             raise self._error
-        self.transport.resume_reading()
-        self._progress.clear()
-        await self._progress.wait()
+        if self._is_paused:
+            self._is_paused = False
+            self.transport.resume_reading()
+        self._waiter = self._pool.loop.create_future()
+        return self._waiter
 
     def abort(self, reason: Exception) -> None:
         """A plain close would keep the socket open until a frozen hub has read the rest of the request."""
         if self._error is None:
             self._error = reason
             self.transport.abort()
-            self._progress.set()
+            self._wake()
 
     def release(self, *, may_reuse: bool) -> None:
         is_clean = self._response is not None and self._response.allows_reuse and self._error is None
         self._response = None
+        self.alarm.clear()
         if may_reuse and is_clean and not self.transport.is_closing() and not self.transport.get_write_buffer_size():
-            self.transport.resume_reading()
-            self._pool.idle.setdefault(self.endpoint, {})[self] = _clocks()
+            self._pool.idle[self.endpoint][self] = _clocks()
         else:
             self.abort(ConnectionAbortedError("the connection is closed"))
 
@@ -93,9 +104,10 @@ class _Connection(asyncio.BufferedProtocol):
         except http.client.HTTPException as error:
             self.abort(error)
             return
-        if len(self._response.body) > _MAX_UNREAD_BYTES:
+        if self._is_stream and len(self._response.body) > _MAX_UNREAD_BYTES:
+            self._is_paused = True
             self.transport.pause_reading()
-        self._progress.set()
+        self._wake()
 
     def connection_lost(self, error: Exception | None) -> None:
         # Otherwise Python 3.10 warns of an unclosed TLS transport.
@@ -103,7 +115,7 @@ class _Connection(asyncio.BufferedProtocol):
             self.transport.close()
         self.alarm.close()
         self._pool.connections.discard(self)
-        self._pool.idle.get(self.endpoint, {}).pop(self, None)
+        self._pool.idle[self.endpoint].pop(self, None)
         error = self._error or error
         try:
             if error is None and self._response is not None and self._response.head is not None:
@@ -111,7 +123,12 @@ class _Connection(asyncio.BufferedProtocol):
         except _TRANSPORT_ERRORS as truncation:
             error = truncation
         self._error = error or ConnectionResetError("the connection closed before the response arrived")
-        self._progress.set()
+        self._wake()
+
+    def _wake(self) -> None:
+        waiter, self._waiter = self._waiter, None
+        if waiter is not None and not waiter.cancelled():
+            waiter.set_result(None)
 
 
 class _Pool:
@@ -126,7 +143,7 @@ class _Pool:
         self.unresponsive_at: dict[_Endpoint, float] = {}
         self.connections: set[_Connection] = set()
         # When each connection became idle. The most recent is last.
-        self.idle: dict[_Endpoint, dict[_Connection, tuple[float, float]]] = {}
+        self.idle: dict[_Endpoint, dict[_Connection, tuple[float, float]]] = collections.defaultdict(dict)
         self._probes: dict[_Endpoint, asyncio.Task[bool]] = {}
         self._is_closed = False
 
@@ -144,7 +161,7 @@ class _Pool:
             await asyncio.sleep(0)
 
     def take_idle(self, endpoint: _Endpoint) -> _Connection | None:
-        while idle := self.idle.get(endpoint):
+        while idle := self.idle[endpoint]:
             connection, since = idle.popitem()
             if not _is_idle_too_long(since) and not connection.transport.is_closing():
                 return connection

@@ -9,6 +9,8 @@ import re
 import time
 import urllib.parse
 
+from .._core.release import __version__
+
 _DEFAULT_URL = "http://127.0.0.1:8420"
 # Seconds for which an idle connection is reused. The hub closes it after 75 s, which the client notices. A router may
 # drop it after a few minutes without any notice.
@@ -49,10 +51,17 @@ class _Endpoint:
         self._ready_at = -math.inf
 
     @functools.cached_property
-    def authority(self) -> str:
-        """The value of the Host header."""
+    def constant_headers(self) -> str:
+        """The header lines that every request has."""
         host = f"[{self.host.partition('%')[0]}]" if ":" in self.host else self.host.encode("idna").decode()
-        return host if self.port == (443 if self.scheme == "https" else 80) else f"{host}:{self.port}"
+        authority = host if self.port == (443 if self.scheme == "https" else 80) else f"{host}:{self.port}"
+        # Some proxies and firewalls reject a request that has no User-Agent.
+        lines = [f"Host: {authority}", "Accept-Encoding: identity", f"User-Agent: moaiflow-python/{__version__}"]
+        if self.hub_id:
+            lines.append(f"Moai-Hub: {self.hub_id}")
+        if not all(map(str.isprintable, lines)):
+            raise ValueError(f"the host or the id of the hub at {self.url!r} contains an invalid character")
+        return "\r\n".join(lines) + "\r\n"
 
     @property
     def was_just_ready(self) -> bool:

@@ -8,7 +8,6 @@ import types
 
 import httptools
 
-from .._core.release import _IDENTITY_HEADERS
 from .endpoint import _Endpoint
 from .responses import _Head
 
@@ -21,17 +20,20 @@ _PARSER_ERRORS = (httptools.HttpParserError, httptools.HttpParserUpgrade)
 
 
 def _encode_request(endpoint: _Endpoint, method: str, path: str, headers: dict[str, str], body: bytes | None) -> bytes:
-    lines = [f"{method} {endpoint.prefix}{path} HTTP/1.1", f"Host: {endpoint.authority}", "Accept-Encoding: identity"]
-    lines += [f"{name}: {value}" for name, value in headers.items()]
-    if body is not None or method in ("POST", "PUT", "PATCH"):
-        lines.append(f"Content-Length: {len(body or b'')}")
-    if " " in path or not all(map(str.isprintable, lines)):
+    lines, text = endpoint.constant_headers, path
+    for name, value in headers.items():
+        line = f"{name}: {value}"
+        lines += f"{line}\r\n"
+        text += line
+    if " " in path or not text.isprintable():
         raise ValueError(f"the path or a header of {method} {path!r} contains an invalid character")
-    return "\r\n".join(lines).encode() + b"\r\n\r\n" + (body or b"")
+    if body is not None or method in ("POST", "PUT", "PATCH"):
+        lines += f"Content-Length: {len(body or b'')}\r\n"
+    return f"{method} {endpoint.prefix}{path} HTTP/1.1\r\n{lines}\r\n".encode() + (body or b"")
 
 
 def _encode_probe(endpoint: _Endpoint) -> bytes:
-    return _encode_request(endpoint, "GET", "/readyz", _IDENTITY_HEADERS, None)
+    return _encode_request(endpoint, "GET", "/readyz", {}, None)
 
 
 class _ResponseParser:

@@ -75,7 +75,8 @@ class _Response:
     @staticmethod
     def decode(head: _Head, body: bytes, *, expects_json: bool = True) -> _Response:
         """Raises HTTPException if the response is truncated."""
-        body = head.decompressor()(body)
+        if b"content-encoding" in head.fields:
+            body = head.decompressor()(body)
         if expects_json:
             try:
                 content = json.loads(body)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextvars
+import functools
 import os
 import threading
 from collections.abc import Callable
@@ -33,7 +34,7 @@ class _Credential:
 
     token: str | None = field(repr=False)
 
-    @property
+    @functools.cached_property
     def headers(self) -> dict[str, str]:
         return {"Authorization": f"Bearer {self.token}"} if self.token else {}
 

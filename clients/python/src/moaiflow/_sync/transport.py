@@ -29,8 +29,7 @@ class _Transport:
     def staleness(self) -> float | None:
         return getattr(self._local, "staleness", None)
 
-    @staleness.setter
-    def staleness(self, seconds: float | None) -> None:
+    def note_staleness(self, seconds: float | None) -> None:
         self._local.staleness = seconds
 
     def request(
