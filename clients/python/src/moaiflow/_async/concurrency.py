@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import collections
 import contextlib
+import contextvars
 import functools
 import inspect
 import os
@@ -12,6 +14,7 @@ from typing import Any, NoReturn, TypeVar
 
 from .._core.errors import WaitEnded, _log
 from .._core.fences import _NO_FENCE
+from .._http.alarm import _Alarm
 from .._http.undelivered import _Undelivered
 from .._http.waits import _EXIT_TIMEOUT, _Waits
 from .._workers.lease_keeper import _LeaseKeeper
@@ -259,30 +262,76 @@ class _AsyncInbox:
 
 
 class _AsyncWorkLoop:
-    """Runs callbacks in order, and calls `advance` after each group of them.
+    """Runs callbacks in order, and calls `advance` after each group of them. Such a turn happens only during `run`.
 
-    `advance` returns the most seconds until its next call, or None to end the loop. Everything runs in one thread, so
-    `may_borrow_thread` is not needed.
+    `advance` returns the most seconds until its next call, or None to end the loop.
+
+    While `may_borrow_thread` returns True, the task that brings a callback takes the turn itself. That saves an
+    iteration of the event loop, but fewer callbacks share a turn.
     """
 
     def __init__(self, advance: Callable[[], float | None], may_borrow_thread: Callable[[], bool]) -> None:
         self._advance = advance
-        self._inbox = _AsyncInbox()
+        self._may_borrow_thread = may_borrow_thread
+        self._event_loop = asyncio.get_running_loop()
+        self._alarm = _Alarm(self._event_loop)
+        self._callbacks: collections.deque[Callable[[], None]] = collections.deque()
+        # The context of `run`. A task must not pass its own variables on to the tasks that its turn starts.
+        self._context = contextvars.Context()
+        self._is_in_turn = self._is_scheduled = False
+        # Pending while `run` waits. Its result is the error of the last turn.
+        self._end: asyncio.Future[BaseException | None] | None = None
 
     def put(self, callback: Callable[[], None]) -> None:
-        self._inbox.put(callback)
+        self._callbacks.append(callback)
+        if self._may_borrow_thread() and not self._is_in_turn:
+            self._take_turn()
+        elif not self._is_scheduled:
+            self._is_scheduled = True
+            self._event_loop.call_soon(self._take_scheduled_turn)
 
     def wake(self) -> None:
         """Causes a call of `advance`. Other threads and signal handlers may call this."""
-        self._inbox.wake()
+        with contextlib.suppress(RuntimeError):  # The loop is closed.
+            self._event_loop.call_soon_threadsafe(self._take_turn)
 
     async def run(self) -> None:
         """Returns when the loop has ended. After an interrupt, call it again to continue."""
-        while (timeout := self._advance()) is not None:
-            await self._inbox.wait(timeout)
+        self._context = contextvars.copy_context()
+        self._end = self._event_loop.create_future()
+        self._take_turn()
+        if (error := await self._end) is not None:
+            raise error
 
     def close(self) -> None:
-        """Does nothing, because callbacks run only within `run`."""
+        self._end = None
+        self._alarm.close()
+
+    def _take_scheduled_turn(self) -> None:
+        self._is_scheduled = False
+        self._take_turn()
+
+    def _take_turn(self) -> None:
+        if (end := self._end) is None or end.done():
+            return
+        self._is_in_turn = True
+        error = None
+        try:
+            if (timeout := self._context.run(self._run_callbacks)) is not None:
+                self._alarm.set(self._event_loop.time() + timeout, self._take_turn)
+                return
+        except BaseException as failure:  # noqa: BLE001, because `run` raises it
+            error = failure
+        finally:
+            self._is_in_turn = False
+        # A handler that started eagerly can have cancelled `run`.
+        if not end.done():
+            end.set_result(error)
+
+    def _run_callbacks(self) -> float | None:
+        while self._callbacks:
+            self._callbacks.popleft()()
+        return self._advance()
 
 
 class _AsyncExecutor:
@@ -329,7 +378,7 @@ class _AsyncExecutor:
 
         Returns a function that tries to cancel it, and returns whether that is possible.
         """
-        task = asyncio.create_task(function())
+        task = self._event_loop.create_task(self._run(function))
         self._tasks[task] = done
         task.add_done_callback(self._report)
         return task.cancel
@@ -338,6 +387,16 @@ class _AsyncExecutor:
         self._resources.close()
         for task in self._tasks:
             task.cancel()
+
+    async def _run(self, function: Callable[[], Coroutine[Any, Any, Any]]) -> Any:
+        """Reports a result at once, because `_report` would run only in the event loop's next iteration."""
+        result = await function()
+        task = asyncio.current_task(self._event_loop)
+        # A task that has started eagerly is not known yet.
+        if task in self._tasks:
+            task.remove_done_callback(self._report)
+            self._loop.put(functools.partial(self._tasks.pop(task), result, None))
+        return result
 
     def _report(self, task: asyncio.Task[Any]) -> None:
         error = asyncio.CancelledError() if task.cancelled() else task.exception()

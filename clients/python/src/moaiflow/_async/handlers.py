@@ -84,7 +84,7 @@ class _AsyncHandlers:
     @property
     def have_deadlines(self) -> bool:
         """Whether the worker must call `enforce_time_limit` about ten times per second."""
-        return self.are_running and self._timeout_ms < math.inf
+        return self._timeout_ms < math.inf and self.are_running
 
     @property
     def occupied_slots(self) -> int:

@@ -34,7 +34,7 @@ class _Waits:
 
     @property
     def is_ended(self) -> bool:
-        return self._is_ended or any(group._is_ended for group in self._groups)
+        return self._is_ended or (bool(self._groups) and any(group._is_ended for group in self._groups))
 
     def repetition(self) -> _Waits:
         waits = _Waits()

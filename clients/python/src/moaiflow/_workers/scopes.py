@@ -39,13 +39,14 @@ class _Scope:
 
     @staticmethod
     def current() -> _Scope:
-        return _CURRENT_SCOPE.get(_Scope())
+        return _CURRENT_SCOPE.get(_OUTERMOST_SCOPE)
 
     @staticmethod
     def around_worker() -> _Scope:
         """The blocks whose reservations a worker's handlers share."""
         scope = _Scope.current()
-        scope = scope if scope.elements else scope._within_awaiting_block()
+        if _OPEN_BLOCKS and not scope.elements:
+            scope = scope._within_awaiting_block()
         # Under another task's token, a handler would wait for the files of its own task.
         return _Scope() if scope.handler else scope
 
@@ -119,6 +120,7 @@ class _Scope:
 # For each request of a waiting call: its scope, and any limit for its wait in milliseconds.
 _ScopeCandidates = Iterator[tuple[_Scope, int | None]]
 
+_OUTERMOST_SCOPE = _Scope()
 _CURRENT_SCOPE: contextvars.ContextVar[_Scope] = contextvars.ContextVar("moaiflow_scope")
 # The thread and the scope of each open `locked` block in this process, oldest first.
 _OPEN_BLOCKS: dict[int, tuple[int, _Scope]] = {}

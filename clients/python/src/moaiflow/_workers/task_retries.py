@@ -72,5 +72,5 @@ class _TaskRetries:
         return bool(self._due_at)
 
     def _drop_overdue(self, now: float) -> None:
-        while (oldest := next(iter(self._due_at), None)) is not None and self._due_at[oldest] <= now:
+        while self._due_at and self._due_at[oldest := next(iter(self._due_at))] <= now:
             del self._due_at[oldest]
