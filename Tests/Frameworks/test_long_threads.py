@@ -57,7 +57,7 @@ class GrowthTests(HubTestCase):
         self.check_growth(lambda: saver)
         stored = b""
         for _, value in self.member.state.items("langgraph-checkpoints/data/"):
-            stored += decompress(value)
+            stored += decompress(value) if isinstance(value, str) else value["json"].encode()
         self.assertEqual([number for number in range(32) if text(number)[100:].encode() in stored], [])
 
     def test_a_value_does_not_depend_on_a_previous_cipher(self):

@@ -80,10 +80,10 @@ class CacheTests(unittest.TestCase):
     def test_a_mirror_accepts_commits_in_any_order_but_not_those_before_its_start(self):
         mirror = Mirror(None, commits=2)
         found = []
-        for number in (1, 4, 3):
-            mirror.add_commit(number, f"epoch-{number}", [Entry("key", number, number, "")])
-            found.append((mirror.commits, mirror.get("key") and mirror.get("key").value))
-        self.assertEqual(found, [(2, None), (2, 4), (4, 4)])
+        for number in (1, 4, 3, 5):
+            mirror.add_commit(number, f"epoch-{number}", number, [Entry("key", number, number, "")])
+            found.append((mirror.commits, mirror.revision, mirror.get("key") and mirror.get("key").value))
+        self.assertEqual(found, [(2, None, None), (2, None, 4), (4, None, 4), (5, 5, 5)])
 
 
 class SharedThreadTests(HubTestCase):

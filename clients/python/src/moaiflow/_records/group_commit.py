@@ -45,6 +45,8 @@ class _State(Enum):
 
 @dataclass
 class _Group:
+    # The lock of the process, which guards `changes` and `state`.
+    lock: threading.Lock
     # Set when no further change is expected.
     complete: Event
     ended: Event
@@ -67,24 +69,22 @@ class GroupCommitter:
         self._groups: dict[tuple[int, object, str], _Group] = {}
         self._locks: dict[int, threading.Lock] = {}
 
-    @property
-    def _lock(self) -> threading.Lock:
-        return self._locks.setdefault(os.getpid(), threading.Lock())
-
     def update(self, scope: Scope, name: str, change: Change, *, expects_more: bool) -> Steps[None]:
         """Like a cached `Scope.update`. `change` must be safe to repeat after it was committed.
 
         The changes of a group do not see each other. Give the same `name` to changes that can write the same record,
         which keeps them in separate groups. With `expects_more`, the commit waits briefly for another change.
         """
-        key = os.getpid(), _steps.running_loop(), scope.head_key
-        own = _Group(complete=(yield from _steps.new_event()), ended=(yield from _steps.new_event()))
-        group = own
+        process = os.getpid()
+        key = process, _steps.running_loop(), scope.head_key
+        lock = self._locks.get(process) or self._locks.setdefault(process, threading.Lock())
+        event = yield from _steps.event_type()
+        group = own = None
         try:
-            with self._lock:
-                newest = self._groups.get(key)
-                if newest and newest.accepts(name):
-                    group = newest
+            with lock:
+                group = newest = self._groups.get(key)
+                if group is None or not group.accepts(name):
+                    group = own = _Group(lock, complete=event(), ended=event())
                 group.changes[name] = change
                 self._groups[key] = group
             if not expects_more:
@@ -95,13 +95,15 @@ class GroupCommitter:
                 yield from _steps.wait(group.ended)
         finally:
             # This also runs if the caller is cancelled.
-            with self._lock:
-                group.changes.pop(name, None)
-                if own.state is not _State.COMMITTED:
-                    own.state = _State.DISSOLVED
-                if self._groups.get(key) is own:
-                    del self._groups[key]
-            own.ended.set()
+            with lock:
+                if group:
+                    group.changes.pop(name, None)
+                if own:
+                    if own.state is not _State.COMMITTED:
+                        own.state = _State.DISSOLVED
+                    if self._groups.get(key) is own:
+                        del self._groups[key]
+                    own.ended.set()
         if group.error:
             raise group.error
         if group.state is _State.DISSOLVED:
@@ -111,12 +113,13 @@ class GroupCommitter:
         if previous:
             yield from _steps.wait(previous.ended, _MAX_QUEUE_SECONDS)
         yield from _steps.linger(group.complete, self._linger_seconds)
-        with self._lock:
+        with group.lock:
             group.state = _State.COMMITTING
             changes = list(group.changes.values())
+        is_alone = previous is None or previous.state is _State.COMMITTED
         start = self._clock()
         try:
-            yield from scope.update(lambda transaction: transaction.collect(changes), cached=True)
+            yield from scope.update(lambda transaction: transaction.collect(changes), cached=True, alone=is_alone)
         except Exception as error:  # noqa: BLE001, because repeating each change alone shows whose error it is
             if len(changes) == 1 or (isinstance(error, (HubError, Unreachable)) and _is_transient(error)):
                 group.error = error

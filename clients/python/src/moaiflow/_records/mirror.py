@@ -34,6 +34,11 @@ class Mirror:
         self.commits = commits
         # None if the scope has no commit counter.
         self.cursor = cursor
+        # The revision of this process's last commit, or None if other writers seem active. A read cannot set it,
+        # because the head can change between the reads of the head and the counter.
+        self.revision: int | None = None
+        # The documents of the last commit by their stored text, because the next commit usually reads them.
+        self.decoded: dict[str, Any] = {}
         # The number of read responses that were merged.
         self.reads = 0
         self.size = _MAX_BASES * ENTRY_BYTES
@@ -71,7 +76,7 @@ class Mirror:
             last = bisect.bisect_right(self._bounds, end)
             self._bounds[first:last] = [bound for bound, index in ((start, first), (end, last)) if index % 2 == 0]
 
-    def add_commit(self, number: int, cursor: str, entries: Iterable[Entry]) -> None:
+    def add_commit(self, number: int, cursor: str, revision: int, entries: Iterable[Entry]) -> None:
         with self._lock:
             # This mirror began after the commit, so another client may have replaced these records in between.
             if number <= self.commits:
@@ -82,6 +87,7 @@ class Mirror:
             while self.commits + 1 in self._later_commits:
                 self.commits += 1
                 self._later_commits.remove(self.commits)
+            self.revision = revision if self.commits == number else None
 
     def bases(self) -> dict[str, Any]:
         """Returns recent values by label. Records refer to them, so they exist as long as the head is unchanged."""

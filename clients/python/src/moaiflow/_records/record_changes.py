@@ -25,6 +25,10 @@ _LOWEST = " "
 _HIGHEST = "\x7f"
 # A new scope is sent in parts of about this size, to bound the memory that a copy needs.
 _STAGE_BYTES = 8 << 20
+# Compression would not shorten a document of this size.
+_PLAIN_BYTES = 80
+# A larger document is not kept in its decoded form.
+_DECODED_BYTES = 8 << 10
 _RECORD_ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
 _ASCII_ENCODER = json.JSONEncoder(separators=(",", ":"))
 
@@ -73,6 +77,8 @@ class View:
                 self.mirror.add_range(key, key + _LOWEST, [entry] if entry else [])
         if entry is None:
             return None
+        if self.mirror and isinstance(entry.value, str) and (document := self.mirror.decoded.get(entry.value)):
+            return Record(name, document, None, entry.revision, entry.timestamp)
         content = yield from self._decode(name, entry.value)
         return Record(name, content.document, content.blob, entry.revision, entry.timestamp)
 
@@ -164,19 +170,28 @@ class Transaction(View):
     """Collects changes to a scope, and creates the scope if needed. Reads do not see uncommitted changes."""
 
     def __init__(
-        self, scope: Scope, head: Head | None, mirror: Mirror | None, upload: Upload, *, is_optimistic: bool
+        self, scope: Scope, head: Head | None, mirror: Mirror | None, upload: Upload, *, is_optimistic: bool,
+        alone: bool,
     ) -> None:
         super().__init__(scope, head, mirror)
         # The values that later transactions can use as bases, once this one is committed.
         self.bases: dict[str, Any] = {}
         # Whether the mirror may be stale.
         self._is_optimistic = is_optimistic
+        # The counter's revision that an exclusive commit requires.
+        self._required = mirror.revision if mirror and alone else None
         self._upload = upload
+        self._decoded: dict[str, Any] = {}
         self._writes: list[Write] = []
         self._unsent_bytes = 0
         self._has_changes = False
         self._removes_data = False
         self._replaced: list[Blob] = []
+
+    @property
+    def is_exclusive(self) -> bool:
+        """Whether the commit conflicts with every other commit, which confirms all that the transaction has read."""
+        return self._required is not None
 
     def get_optional(self, name: str) -> Steps[Record | None]:
         """May assume that an uncached record is absent. Put the record afterwards, so that the commit checks that."""
@@ -210,14 +225,17 @@ class Transaction(View):
         """Stores a new or changed record. The commit conflicts unless it is still absent, or still `replaces`."""
         if replaces and replaces.document == document:
             return
-        is_plain = self.scope.format == 1
-        data = (_ASCII_ENCODER if is_plain else _RECORD_ENCODER).encode(document).encode(errors="surrogatepass")
+        encoder = _ASCII_ENCODER if self.scope.format == 1 else _RECORD_ENCODER
+        data = encoder.encode(document).encode(errors="surrogatepass")
+        is_plain = self.scope.format == 1 or (len(data) <= _PLAIN_BYTES and data.isascii())
         value: Any = {"json": data.decode()} if is_plain else compress(data)
         # Base64 needs no escapes, only two quotes.
         size = len(json.dumps(value)) if is_plain else len(value) + 2
         if size > self.scope.value_bytes:
             value = self._upload.add(data, owner=name)
             size = 0
+        elif not is_plain and len(data) <= _DECODED_BYTES:
+            self._decoded[value] = document
         self._writes.append(_blobs.assignment(self._key(name), value, if_revision=replaces.revision if replaces else 0))
         self._unsent_bytes += size
         self._has_changes = True
@@ -262,12 +280,17 @@ class Transaction(View):
             fields = {"format": format, "deletions": old.deletions + 1}
         elif self._removes_data:
             fields = {"deletions": old.deletions + 1}
-        writes = [_blobs.guard(self.scope.head_key, old.revision, **fields), *self._writes]
+        writes = [*self._writes]
+        # The counter changes whenever the head does, so its condition covers the head's.
+        if fields or not self.is_exclusive:
+            writes.insert(0, _blobs.guard(self.scope.head_key, old.revision, **fields))
         if format >= COUNTED_FORMAT:
             count = _blobs.increment(self.scope.counter_prefix + old.generation)
             if self._is_optimistic and self.mirror and self.mirror.cursor:
                 # The hub rejects this base if the swarm was restored, in which case revisions prove nothing.
                 count["base"] = self.mirror.cursor
+            if self.is_exclusive:
+                count["if_revision"] = self._required
             writes.append(count)
         outcome = yield from self._upload.commit(writes)
         if fields:
@@ -279,9 +302,12 @@ class Transaction(View):
         replaced = self._replaced
         self._replaced = []
         self._writes = []
+        self._decoded = {}
+        self._required = None
         self._has_changes = False
         self._removes_data = False
-        yield from _blobs.delete_keys(key for blob in replaced for key in _blobs.chunk_keys(self.scope.prefix, blob))
+        for blob in replaced:
+            yield from _blobs.delete_keys(_blobs.chunk_keys(self.scope.prefix, blob))
 
     def _cache_commit(self, outcome: BatchOutcome, *, is_creation: bool) -> None:
         results = {result["state_key"]: result for result in outcome["keys"]}
@@ -294,8 +320,10 @@ class Transaction(View):
         entries = [
             Entry(write["state_key"], write["value"], outcome["revision"], "")
             for write in self._writes if "value" in write]
-        mirror.add_commit(number, outcome["cursor"], entries)
-        mirror.add_bases(self.bases)
+        mirror.add_commit(number, outcome["cursor"], outcome["revision"], entries)
+        mirror.decoded = self._decoded
+        if self.bases:
+            mirror.add_bases(self.bases)
         self.scope.cache(mirror)
         self.mirror = mirror
 

@@ -11,11 +11,13 @@ Only the head's generation is visible, so deleting the head deletes the scope. E
 and changes the head only if it removes data. Writers that add unrelated records therefore do not conflict, and an
 unchanged head proves that nothing was removed during a read.
 
-Format 2 adds deltas and the commit counter, which shows in one request whether cached records are current. The first
-commit in format 2 upgrades a scope's head. Its records of format 1 stay readable.
+Format 2 adds deltas and the commit counter, which shows in one request whether cached records are current. A writer
+that made the previous commit makes the next one exclusive: it is conditional on the counter instead of the head. After
+a conflict, the writer falls back to the head. The first commit in a newer format upgrades a scope's head, and its
+existing records stay readable.
 
 Records hold JSON as text, because the hub rejects some values that Python accepts, such as very large integers.
-Format 2 stores the compressed text as a string, instead of {"json": TEXT}.
+Format 2 stores all but the shortest texts compressed, as a string instead of {"json": TEXT}.
 """
 
 from __future__ import annotations
@@ -47,6 +49,8 @@ _MAX_SEGMENT_BYTES = 64
 _PLAIN_SEGMENT = re.compile(rf"[-\w.~]{{1,{_MAX_SEGMENT_BYTES}}}", re.ASCII)
 _MIN_VALUE_BYTES = 1_024
 _RETRY_SECONDS = 60.0
+# An estimate of a decoded document's memory, as a multiple of its compressed text.
+_DECODED_RATIO = 8
 
 
 def segment(name: str) -> str:
@@ -165,10 +169,13 @@ class Scope:
 
         return (yield from self._retry(attempt))
 
-    def update(self, body: Callable[[Transaction], Steps[None]], *, cached: bool = False) -> Steps[None]:
+    def update(
+        self, body: Callable[[Transaction], Steps[None]], *, cached: bool = False, alone: bool = False
+    ) -> Steps[None]:
         """Runs `body` and commits its changes. Starts again after a conflict.
 
         With `cached`, the first attempt uses the cached records as they are, and relies on the commit's conditions.
+        Pass `alone` too if you expect no concurrent commit. The first attempt can then be exclusive.
         """
         upload = Upload(self.prefix, self.value_bytes)
 
@@ -183,14 +190,17 @@ class Scope:
                 known = None
             mirror = (known or (yield from self._current_mirror(None))) if cached else None
             head = mirror.head if mirror else (yield from self.head())
-            transaction = Transaction(self, head, mirror, upload, is_optimistic=known is not None)
+            transaction = Transaction(self, head, mirror, upload, is_optimistic=known is not None, alone=alone)
             yield from body(transaction)
             yield from transaction.commit()
+            if not is_first and transaction.mirror:
+                # Otherwise, two writers that take turns would conflict every time.
+                transaction.mirror.revision = None
 
         yield from self._retry(attempt)
 
     def cache(self, mirror: Mirror) -> None:
-        self.mirrors.put(self.head_key, mirror, mirror.size)
+        self.mirrors.put(self.head_key, mirror, mirror.size + _DECODED_RATIO * sum(map(len, mirror.decoded)))
 
     def delete(self, references: Callable[[Content], Iterable[Blob]]) -> Steps[None]:
         """Hides all records at once, then removes their keys."""

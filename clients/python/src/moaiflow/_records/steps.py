@@ -134,14 +134,17 @@ def pause(seconds: float) -> Steps[None]:
     yield _Local(lambda: time.sleep(seconds), lambda: asyncio.sleep(seconds))
 
 
-def new_event() -> Steps[Event]:
-    """Creates the kind of event that these steps can wait for."""
+async def _async_event_type() -> type[Event]:
+    return asyncio.Event
 
-    async def create() -> Event:
-        return asyncio.Event()
 
-    event: Event = yield _Local(threading.Event, create)
-    return event
+_EVENT_TYPE = _Local(lambda: threading.Event, _async_event_type)
+
+
+def event_type() -> Steps[type[Event]]:
+    """Returns the kind of event that these steps can wait for."""
+    found: type[Event] = yield _EVENT_TYPE
+    return found
 
 
 def wait(event: Event, seconds: float | None = None) -> Steps[None]:
@@ -201,7 +204,7 @@ class Runner:
             step = next(steps)
             while True:
                 try:
-                    result = self._perform_blocking(step)
+                    result = step.blocking() if isinstance(step, _Local) else self._send_blocking(step)
                 except Exception as error:  # noqa: BLE001, the steps handle or raise it
                     step = steps.throw(error)
                 else:
@@ -217,7 +220,7 @@ class Runner:
             step = next(steps)
             while True:
                 try:
-                    result = await self._perform_async(step)
+                    result = await (step.asynchronous() if isinstance(step, _Local) else self._send_async(step))
                 except Exception as error:  # noqa: BLE001, the steps handle or raise it
                     step = steps.throw(error)
                 else:
@@ -229,18 +232,14 @@ class Runner:
             # After a cancellation, this runs the `finally` blocks of the steps.
             steps.close()
 
-    def _perform_blocking(self, step: _Step) -> Any:
-        if isinstance(step, _Local):
-            return step.blocking()
+    def _send_blocking(self, step: _Request) -> Any:
         with _reading_latest():
             if step.keep is None:
                 return step.send(self._state)
             items: Iterator[Any] = step.send(self._state)
             return [item for item in items if step.keep(item)]
 
-    async def _perform_async(self, step: _Step) -> Any:
-        if isinstance(step, _Local):
-            return await step.asynchronous()
+    async def _send_async(self, step: _Request) -> Any:
         with _reading_latest():
             if step.keep is None:
                 return await step.send(self._state)

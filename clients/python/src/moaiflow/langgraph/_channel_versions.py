@@ -7,16 +7,22 @@ zero-padded number. LangGraph compares the versions of different channels, so ea
 from __future__ import annotations
 
 import secrets
+from collections.abc import Callable
 from typing import Any
 
 from langgraph.checkpoint.base import ChannelVersions, Checkpoint
+
+
+def _as_string(version: int) -> str:
+    return f"{version:032}.0"
 
 
 class _Undecided(int):
     """A version that compares with both types, because LangGraph asks for a first version without naming the thread."""
 
     def like(self, other: object) -> Any:
-        return f"{self:032}.0" if isinstance(other, str) else int(self)
+        # A float keeps Python from also calling the other version's reflected comparison.
+        return _as_string(self) if isinstance(other, str) else float(self)
 
     def __lt__(self, other: object) -> bool:
         return bool(self.like(other) < other)
@@ -43,11 +49,12 @@ def next_version(current: str | float | None) -> str | float:
 
 def with_plain_versions(checkpoint: Checkpoint) -> Checkpoint:
     """Gives new versions the type of the checkpoint's other versions."""
-    example = next((version for version in checkpoint["channel_versions"].values() if isinstance(version, str)), 0)
+    has_strings = str in map(type, checkpoint["channel_versions"].values())
+    decide: Callable[[int], str | int] = _as_string if has_strings else int
 
     def convert(versions: ChannelVersions) -> ChannelVersions:
         return {
-            channel: version.like(example) if isinstance(version, _Undecided) else version
+            channel: decide(version) if type(version) is _Undecided else version
             for channel, version in versions.items()}
 
     plain = checkpoint.copy()
