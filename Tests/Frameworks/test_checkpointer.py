@@ -204,7 +204,7 @@ class CheckpointerTests(HubTestCase):
     def test_a_newer_format_is_not_read_changed_or_deleted(self):
         put(self.saver, config(), 1, {})
         head = "langgraph-checkpoints/heads/t"
-        self.member.state.set(head, self.member.state.value(head) | {"format": 3})
+        self.member.state.set(head, self.member.state.value(head) | {"format": 4})
         # An upgrade is a commit.
         self.member.state.increment(*self.keys("langgraph-checkpoints/commits/"))
         before = self.keys()
@@ -212,7 +212,7 @@ class CheckpointerTests(HubTestCase):
             lambda: self.saver.get(config()), lambda: put(self.saver, config(), 2, {}),
             lambda: self.saver.delete_thread("t"), self.saver.remove_leftovers,
         ):
-            with self.assertRaisesRegex(StorageError, "storage format 3.*upgrade moaiflow"):
+            with self.assertRaisesRegex(StorageError, "storage format 4.*upgrade moaiflow"):
                 call()
         self.assertEqual(self.keys(), before)
 

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from framework_sample import ENTRIES, LONG_TEXT, SESSION, SUBAGENT, chat, encrypted_saver, indexed_store, thread
 from hub import serving
+from langchain_core.messages import convert_to_messages
 from langgraph.types import Command
 from moaiflow import Hub
 from moaiflow.claude import SwarmSessionStore
@@ -30,17 +31,25 @@ def texts(state):
     return [message.content for message in state["messages"]]
 
 
+def replies(graph, name):
+    """The pending writes of the thread's steps, newest first."""
+    tasks = [task for snapshot in graph.get_state_history(thread(name)) for task in snapshot.tasks]
+    return [convert_to_messages(task.result["messages"])[0].content for task in tasks if task.name == "reply"]
+
+
 def test_a_thread_keeps_its_history_and_continues(member):
     graph = chat(SwarmSaver(member))
     stored = ["Hello", "1", LONG_TEXT, "3"]
     history = [texts(snapshot.values) for snapshot in graph.get_state_history(thread("chat"))]
     assert history == [stored[:count] for count in (4, 3, 2, 2, 1, 0)]
-    assert texts(graph.invoke({"messages": ["More"]}, thread("chat"))) == [*stored, "More", "5"]
+    assert replies(graph, "chat") == ["3", "1"]
+    assert texts(graph.invoke({"messages": ["More"]}, thread("chat"), durability="sync")) == [*stored, "More", "5"]
     graph.checkpointer.remove_leftovers(older_than=0)
     graph.checkpointer.copy_thread("chat", "copy")
     graph.checkpointer.prune(["chat"])
     graph = chat(SwarmSaver(member))
     assert [texts(snapshot.values) for snapshot in graph.get_state_history(thread("copy"))][3:] == history
+    assert replies(graph, "copy") == ["5", "3", "1"]
     assert texts(graph.get_state(thread("chat")).values) == [*stored, "More", "5"]
 
 

@@ -1,4 +1,4 @@
-"""Compresses the records of format 2."""
+"""Compresses records, since format 2."""
 
 from __future__ import annotations
 

@@ -72,8 +72,9 @@ class GroupCommitter:
     def update(self, scope: Scope, name: str, change: Change, *, expects_more: bool) -> Steps[None]:
         """Like a cached `Scope.update`. `change` must be safe to repeat after it was committed.
 
-        The changes of a group do not see each other. Give the same `name` to changes that can write the same record,
-        which keeps them in separate groups. With `expects_more`, the commit waits briefly for another change.
+        The changes of a group see only each other's `deferred` documents. Give the same `name` to changes that can
+        write the same record, which keeps them in separate groups. With `expects_more`, the commit waits briefly for
+        another change.
         """
         process = os.getpid()
         key = process, _steps.running_loop(), scope.head_key

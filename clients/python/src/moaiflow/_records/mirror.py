@@ -68,6 +68,17 @@ class Mirror:
             keys = self._keys[bisect.bisect_left(self._keys, start):bisect.bisect_left(self._keys, end)]
             return [self._entries[key] for key in keys]
 
+    def first(self, start: str, end: str) -> list[Entry] | None:
+        """Like `between`, but needs and returns only the first record."""
+        with self._lock:
+            index = bisect.bisect_right(self._bounds, start)
+            if index % 2 == 0:
+                return None
+            position = bisect.bisect_left(self._keys, start)
+            if position < len(self._keys) and self._keys[position] < min(end, self._bounds[index]):
+                return [self._entries[self._keys[position]]]
+            return None if self._bounds[index] < end else []
+
     def add_range(self, start: str, end: str, entries: Iterable[Entry]) -> None:
         with self._lock:
             self.reads += 1

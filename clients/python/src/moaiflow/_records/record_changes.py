@@ -109,6 +109,20 @@ class View:
             found.append((yield from self._decode(entry.key.removeprefix(self._key("")), entry.value)))
         return found
 
+    def following(self, name: str) -> Steps[Content | None]:
+        """Reads the next record of the same folder, in key order."""
+        key = self._key(name)
+        folder = key[:key.rindex("/") + 1]
+        entries = self.mirror.first(key + _LOWEST, folder + _HIGHEST) if self.mirror else None
+        if entries is None:
+            page = yield from _steps.page(folder, key, 1)
+            entries = page.entries
+            if self.mirror:
+                self.mirror.add_range(key + _LOWEST, page.next + _LOWEST if page.next else folder + _HIGHEST, entries)
+        if not entries:
+            return None
+        return (yield from self._decode(entries[0].key.removeprefix(self._key("")), entries[0].value))
+
     def prefetch(self, folder: str, first: str, last: str, expected: int) -> Steps[None]:
         """Fills the mirror with a folder's records, from `first` through those that begin with `last`.
 
@@ -176,6 +190,8 @@ class Transaction(View):
         super().__init__(scope, head, mirror)
         # The values that later transactions can use as bases, once this one is committed.
         self.bases: dict[str, Any] = {}
+        # The new documents that the commit will put, unless a later change takes them out.
+        self.deferred: dict[str, Any] = {}
         # Whether the mirror may be stale.
         self._is_optimistic = is_optimistic
         # The counter's revision that an exclusive commit requires.
@@ -207,13 +223,14 @@ class Transaction(View):
     def collect(self, bodies: Sequence[Callable[[Transaction], Steps[None]]]) -> Steps[None]:
         """Adds independent changes. Raises `StorageError` if they are too large to share a commit."""
         for body in bodies:
-            count = len(self._writes)
+            counts = len(self._writes), len(self.deferred)
             yield from body(self)
             # The other bodies' writes would not check the cached records that made this change seem unnecessary.
-            if self._is_optimistic and len(self._writes) == count:
+            if self._is_optimistic and (len(self._writes), len(self.deferred)) == counts:
                 raise Conflict
-            if len(bodies) > 1 and self._unsent_bytes > _blobs.MAX_ENTRY_BYTES:
-                raise StorageError(f"{len(bodies)} changes of {self.scope.head_key} do not fit in one commit")
+        self._put_deferred()
+        if len(bodies) > 1 and self._unsent_bytes > _blobs.MAX_ENTRY_BYTES:
+            raise StorageError(f"{len(bodies)} changes of {self.scope.head_key} do not fit in one commit")
 
     def add_delta(self, base: Blob, data: bytes) -> Blob:
         return self._upload.add_delta(base, data)
@@ -266,6 +283,7 @@ class Transaction(View):
 
     def commit(self) -> Steps[None]:
         """Applies the changes atomically. The transaction can then collect more."""
+        self._put_deferred()
         if not self._has_changes:
             # Without a request, nothing would check the cached records that made a change seem unnecessary.
             if self._is_optimistic:
@@ -308,6 +326,10 @@ class Transaction(View):
         self._removes_data = False
         for blob in replaced:
             yield from _blobs.delete_keys(_blobs.chunk_keys(self.scope.prefix, blob))
+
+    def _put_deferred(self) -> None:
+        while self.deferred:
+            self.put(*self.deferred.popitem())
 
     def _cache_commit(self, outcome: BatchOutcome, *, is_creation: bool) -> None:
         results = {result["state_key"]: result for result in outcome["keys"]}

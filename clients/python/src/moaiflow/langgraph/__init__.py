@@ -10,8 +10,8 @@
     PREFIX/commits/THREAD/GENERATION             a counter that shows whether a cached thread is current
     PREFIX/resumes/THREAD                        the run that is resuming the thread, while there is one
     RECORDS/latest/NAMESPACE                     the ID of the newest checkpoint
-    RECORDS/checkpoints/NAMESPACE/CHECKPOINT     a checkpoint, its metadata and references to its channel values
-    RECORDS/writes/NAMESPACE/CHECKPOINT/TASK     the pending writes of one task
+    RECORDS/checkpoints/NAMESPACE/CHECKPOINT     a step: a checkpoint, its channels and the writes that led to it
+    RECORDS/writes/NAMESPACE/CHECKPOINT/TASK     one task's writes, if no checkpoint shared their commit
     RECORDS/runs/NAMESPACE/CHECKPOINT/RUN        an index entry for `delete_for_runs`
     PREFIX/data/THREAD/blobs/…, …/uploads/…      chunks of channel values, and of records larger than one value
 

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 from .._records.record_changes import View
 from .._records.records import segment
 from .._records.steps import Steps
-from ._checkpoints import Checkpoints, find_checkpoint, pending_writes, prefetch, thread_scope
+from ._checkpoints import Checkpoints, find_checkpoint, prefetch, thread_scope
+from ._pending_writes import pending_writes
 
 if TYPE_CHECKING:
     from langchain_core.runnables import RunnableConfig
@@ -35,7 +36,7 @@ def channel_history(
             record = yield from view.get(f"checkpoints/{namespace}/{segment(parent)}")
             if record is None:
                 break
-            for task, channel, value in reversed((yield from pending_writes(view, record.name))):
+            for task, channel, value in reversed((yield from pending_writes(view, record))):
                 if channel in unfinished:
                     write = yield from checkpoints.codec.unpack(view, value)
                     histories[channel]["writes"].append((task, channel, write))

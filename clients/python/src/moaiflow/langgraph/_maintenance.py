@@ -14,6 +14,7 @@ from .._records.records import Database, Scope, is_older, segment
 from .._records.steps import Steps
 from ._chains import copy_chains
 from ._checkpoints import checkpoint_id, stored_values, thread_scope
+from ._pending_writes import detach
 
 # The checkpoint documents of one namespace, by ID.
 Documents = dict[str, dict[str, Any]]
@@ -174,9 +175,20 @@ def _delete_in_namespace(
         name = f"checkpoints/{namespace}/{segment(id)}"
         names += [name, *attachments.get(name, [])]
 
-    for start in range(0, len(names), _REMOVALS_PER_COMMIT):
+    carriers = {record.name: record.document["carried"]["id"] for record in records if "carried" in record.document}
+
+    while names:
+        batch = set(names[:_REMOVALS_PER_COMMIT])
+        # A checkpoint's writes must stay exactly as long as the checkpoint, even if the deletion is interrupted.
+        for carrier, id in list(carriers.items()):
+            if (carrier in batch) != (f"checkpoints/{namespace}/{id}" in batch):
+                detached = yield from detach(transaction, carrier)
+                names += [name for name in detached if id in selected and name not in names]
+            elif carrier not in batch:
+                continue
+            del carriers[carrier]
         newest = max(documents, default=None)
-        for name in names[start:start + _REMOVALS_PER_COMMIT]:
+        for name in names[:_REMOVALS_PER_COMMIT]:
             transaction.remove(name)
             if name.startswith("checkpoints/"):
                 del documents[checkpoint_id(name)]
@@ -190,3 +202,4 @@ def _delete_in_namespace(
             else:
                 transaction.remove(latest.name, replaces=pointer)
         yield from transaction.commit()
+        del names[:_REMOVALS_PER_COMMIT]
