@@ -551,6 +551,7 @@ class Step(_StepBase, total=False):
     asked: dict[str, Any]
     at_least: int
     ended_at: str
+    handles: list[str]
     proposal: str
     question: str
     tasks: list[str]

@@ -344,6 +344,7 @@ export interface TaskStep {
   asked?: {choices: Array<string>; person?: string; question: string};
   atLeast?: number;
   endedAt?: string;
+  handles?: Array<string>;
   kind: "step" | "spawn" | "tasks" | "sleep" | "proposal" | "ask" | "question";
   name: string;
   proposal?: string;

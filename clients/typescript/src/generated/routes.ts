@@ -1143,6 +1143,7 @@ export interface Routes {
       checks?: ReadonlyArray<Requests.Check>;
       children?: ReadonlyArray<Requests.NewTask>;
       elapsedMs?: number;
+      handles?: ReadonlyArray<string>;
       name: string;
       tasks?: ReadonlyArray<Requests.NewTask>;
       token: string;

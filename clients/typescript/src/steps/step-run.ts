@@ -65,7 +65,8 @@ export class StepRun {
       private readonly controller: AbortController) {
     for (const step of task.steps ?? []) {
       if (["step", "spawn"].includes(step.kind) || isWait(step.kind)) this.stored.set(step.name, step);
-      for (const failed of step.handles ?? []) this.storedHandlers.set(failed, this.storedHandlers.get(failed) ?? step.name);
+      for (const failed of step.handles ?? [])
+        this.storedHandlers.set(failed, this.storedHandlers.get(failed) ?? step.name);
     }
   }
 
@@ -201,7 +202,8 @@ export class StepRun {
     if (isWait(call.kind) && stored?.state !== "done") this.checkMayWait(call.name);
     const handler = stored || isWait(call.kind) ? undefined : this.storedHandlers.get(call.name);
     if (handler === undefined) return stored ?? call.perform();
-    const detail = `"${call.name}" failed in an earlier run, and does not run again because "${handler}" has handled it`;
+    const detail =
+        `"${call.name}" failed in an earlier run, and does not run again because "${handler}" has handled it`;
     throw this.refusal("step_changed", call.name, `${detail}; catch this error too, or requeue the task with forget`);
   }
 

@@ -33,6 +33,10 @@ _LOSS_CHECK_INTERVAL = 0.5
 _STABLE_ERRORS = ("not_applied", "would_repeat", "step_changed")
 
 
+def _branch() -> object:
+    return threading.get_ident(), id(_running_task())
+
+
 class _StepRun:
     """Any task or thread of the handler can use it."""
 
@@ -80,8 +84,7 @@ class _StepRun:
 
     def _end(self, name: str, *, is_reusable: bool = False, failure: BaseException | None = None) -> None:
         with self._lock:
-            branch = (threading.get_ident(), id(_running_task()))
-            self._tracker.end(name, time.monotonic(), branch, is_reusable=is_reusable, failure=failure)
+            self._tracker.end(name, time.monotonic(), _branch(), is_reusable=is_reusable, failure=failure)
             if self._is_closed:
                 for wake in self._blocked:
                     wake()
@@ -111,6 +114,12 @@ class _StepRun:
             self._end(name, is_reusable=True, failure=None if is_stable else error)
             raise
         self._end(name)
+
+    def _admit(self, name: str) -> dict[str, JSON]:
+        """Returns the fields that a new step's request needs, beside its own."""
+        with self._lock:
+            handles = self._tracker.admit(name, _branch())
+        return {"handles": handles} if handles else {}
 
     def _end_caller(self) -> NoReturn:
         if self._held.lost is not None:

@@ -41,8 +41,9 @@ class _Steps(_StepRun):
     def spawn(self, name: str, payloads: list[JSON], options: dict[str, JSON]) -> list[str]:
         with self._calling(name, "spawn") as step:
             if step is None:
+                handled = self._admit(name)
                 self._settle_edits()
-                step = self._store(name, {"children": _specifications(payloads, **options)})
+                step = self._store(name, handled | {"children": _specifications(payloads, **options)})
             return list(step["value"])
 
     def wait_for_tasks(
@@ -86,6 +87,7 @@ class _Steps(_StepRun):
     def _run_step(
         self, name: str, function: Callable[[], Any], check: Callable[[JSON], object] | None
     ) -> _StoredStep:
+        handled = self._admit(name)
         if name in self._held.edited_steps or name in self._lease._claim.get("streamed_steps", ()):
             self._restart(name)
         started_at = time.monotonic()
@@ -96,7 +98,8 @@ class _Steps(_StepRun):
             if check is not None:
                 # A stored value that does not fit would fail every later run.
                 check(json.loads(_encode_json(value)))
-            return self._store(name, _without_none(**fields) | {"value": value, "elapsed_ms": elapsed_ms})
+            fields = handled | _without_none(**fields)
+            return self._store(name, fields | {"value": value, "elapsed_ms": elapsed_ms})
 
         def commit(change: _TransactionChange) -> _StoredStep:
             return store(
