@@ -64,7 +64,7 @@ import Testing
   @Test("a write with an old base merges with the queued writes")
   func oldBase() async throws {
     let base = try #require(try await state.read("stock")).base
-    let first = await holdAppend(of: .set("/kettles", to: 9))
+    let first = await holdAppend(of: .increment("/kettles", by: 6))
     let later = try await queue([.set("/pans", to: 1), .set("/pots", to: 2)], base: base)
     let rival = Task { try await swarm.join(as: "ben").state.edit("stock", [.set("/pans", to: 5)], base: base) }
     try await untilWriterWaits(at: "stock")
