@@ -3,7 +3,7 @@ import MoaiCRDT
 @testable import MoaiFlow
 
 extension EventfulSwarm {
-  /// A swarm with a write that follows another command, and one that expected another command there.
+  /// A swarm with two writes that name a preceding command. The second names the wrong command.
   init(precedingWrites: Void) throws {
     self.init(harness: CoreHarness())
     let key = try StateKey("doc")

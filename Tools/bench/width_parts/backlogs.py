@@ -15,7 +15,7 @@ WORKER_SLOTS = 8
 
 
 def for_each(leases: list[Lease], route: str, **fields: object) -> Iterator[Request]:
-    """Yields a request of bob for each of his leases."""
+    """Yields a request of bob for each of its leases."""
     for lease in leases:
         yield "POST", f"tasks/{lease.id}/{route}", {"agent_id": "bob", "token": lease.token, **fields}
 

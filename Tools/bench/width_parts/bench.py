@@ -1,4 +1,4 @@
-"""What a part works with: the binary, the common yardsticks, and hubs."""
+"""The resources of a part: the binary, the common yardsticks, and hubs."""
 
 import contextlib
 import tempfile

@@ -27,7 +27,7 @@ Input = TypeVar("Input")
 class Cost:
     client_seconds: float = 0
     server_seconds: float = 0
-    # What the server wrote to sockets and files.
+    # The bytes that the server wrote to sockets and files.
     server_bytes: float = 0
 
     @property

@@ -23,7 +23,7 @@ struct KeyForecast: Sendable {
 /// The writes of one key that this process has queued, so that the next writer need not wait for their flush.
 struct QueuedWrites: Sendable {
   private struct Write: Sendable {
-    /// Its revision is the one that the entry gets unless the queue's order changes.
+    /// The entry gets this revision unless the queue's order changes.
     let name: PrecedingWrite
     let entry: Entry
     let link: DocumentLink

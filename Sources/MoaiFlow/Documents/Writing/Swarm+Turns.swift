@@ -92,7 +92,7 @@ extension Swarm {
     }
   }
 
-  /// Lets the keys' next writers go on, if they can plan against the entry that has just been queued.
+  /// Ends the turn early, if the next writers can plan against the entry that has just been queued.
   func pass(_ turn: WriteTurn, after entry: Entry) {
     guard case .held(mayPass: true) = turn.phase, let revision = step({ $0.expectedRevisionOfLastQueued }) else {
       return
