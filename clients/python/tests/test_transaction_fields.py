@@ -1,15 +1,16 @@
-"""`transact` sends only the changed fields of an object, with the same result as for the whole value."""
+"""A transaction sends only the changed parts of an object, with the same result as for the whole value."""
 
 import contextlib
 import copy
 import json
 import pickle
 import random
+import unittest.mock
 from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
 
-from moaiflow import Hub, HubError, Member, Transaction
+from moaiflow import Hub, HubError, Lease, Member, Transaction
 from real_hub import SharedHubTests
 from relay import Relay, applying_once
 
@@ -55,6 +56,63 @@ class FieldTests(SharedHubTests):
         self.alice.state.merge("doc", {"n": 1})
         for fields in ({1: 1}, {f"field{number}": 1 for number in range(17)}):
             self.assertIn("merge", self.sent_write(updating("doc", fields)) or {})
+
+    def test_only_the_changed_parts_of_a_large_field_are_sent(self) -> None:
+        self.alice.state.merge("doc", {"report": {"items": [{"n": 0}] * 5000, "old": 1}})
+
+        def change(tx: Transaction) -> None:
+            report = tx.edit("doc")["report"]
+            report["items"][7]["n"] = 1
+            report["items"].append({"n": 2})
+            del report["old"]
+
+        self.assertEqual(self.sent_write(change), {
+            "state_key": "doc",
+            "edits": [
+                {"op": "set", "path": "/report/items/7", "value": {"n": 1}},
+                {"op": "append", "path": "/report/items", "value": {"n": 2}}, {"op": "remove", "path": "/report/old"}]})
+
+    def test_every_commit_can_change_a_document_that_is_larger_than_a_request(self) -> None:
+        self.alice.state.merge("doc", {"report": {"text": "x" * 5_000_000, "n": 0}})
+
+        def count(tx: Transaction) -> None:
+            tx.edit("doc")["report"]["n"] += 1
+
+        def handler(task: Lease) -> Callable[[Transaction], None]:
+            task.step("count", lambda: count)
+            return count
+
+        self.alice.state.transact(count)
+        self.alice.add_task("count", max_attempts=1)
+        self.alice.work(handler, until_empty=True)
+        self.assertEqual(self.alice.state.transact(lambda tx: tx.read("doc", path="/report/n")), 3)
+
+    @unittest.mock.patch("moaiflow._transactions.field_writes._LARGE_PART_BYTES", 0)
+    def test_random_nested_changes_store_the_draft(self) -> None:
+        self.swarm.set_policy({"pattern": "ruled", "merge": RULES})
+        generator = random.Random(2)
+
+        def changed(value: Any, depth: int) -> Any:
+            if depth > 0 and isinstance(value, dict):
+                name = generator.choice([*value, generator.choice(NAMES)])
+                if name in value and generator.random() < 0.1:
+                    return {other: item for other, item in value.items() if other != name}
+                return value | {name: changed(value.get(name), depth - 1)}
+            if depth > 0 and isinstance(value, list) and value:
+                index = generator.randrange(len(value) + 1)
+                return [*value[:index], changed([*value, None][index], depth - 1), *value[index + 1:]]
+            return copy.deepcopy(generator.choice([each for each in VALUES if repr(each) != "-0.0"]))
+
+        for key in ("plain", "ruled"):
+            value = {"keyed": [{"id": 1}, {"id": 2}], "set": [1, 2], "sum": {"n": 1}, "whole": {"n": [1]}}
+            self.alice.state.merge(key, value)
+            for _ in range(200):
+                draft = changed(value, generator.randrange(2, 6))
+                with contextlib.suppress(HubError):
+                    self.alice.state.transact(updating(key, draft, tuple(value)))
+                    value = draft
+                stored = self.swarm.state.read(key).value
+                self.assertEqual(json.dumps(stored, sort_keys=True), json.dumps(value, sort_keys=True))
 
     def test_a_prepared_change_has_the_whole_value(self) -> None:
         self.alice.state.merge("doc", {"same": 1, "n": 1})

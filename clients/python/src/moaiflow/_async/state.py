@@ -19,7 +19,6 @@ from .._core.frozen import _ABSENT
 from .._core.models import _OMITTED, JSON, Batch, Change, Reading, Written
 from .._documents.changes import PreparedChange, _Check, _TransactionChange
 from .._documents.writes import Edit
-from .._transactions.field_writes import _as_field_edits, _needs_whole_values
 from .._typed.model_types import _ModelClass, _ModelType
 from .._typed.shown_defaults import _shown_defaults
 from .._typed.stored_values import _stored_value
@@ -41,7 +40,7 @@ from .copies import AsyncSynchronizedCopy
 from .documents import _AsyncConflictReader, _AsyncDocumentWriter
 from .live_collections import AsyncLiveCollection, _Conditions
 from .stores import _clear_stores, _send_stored
-from .transaction import _DEFAULT_ATTEMPTS, AsyncTransaction, _Returned, _run_transaction
+from .transaction import _DEFAULT_ATTEMPTS, AsyncTransaction, _Returned, _run_transaction, _with_edits_first
 
 if TYPE_CHECKING:
     from .swarm import AsyncSwarm
@@ -484,26 +483,16 @@ class AsyncState(AsyncStateReader, _AsyncDocumentWriter):
             OutOfBounds: An increment would leave its bounds. Nothing was written, and the function does not run again.
             Unreachable: The commit may or may not have been applied. Read the keys before you repeat the call.
         """
-        async def send(writes: Sequence[JSON], change: _TransactionChange) -> None:
-            body = _without_none(
-                agent_id=self.agent, writes=writes, checks=change.checks or None, tasks=change.tasks or None,
-                lease=_token_of(lease))
-            await self._swarm._call(
-                "POST", "/batch", body, key=_idempotency_key(), has="keys", is_fenced=lease is not False)
-
         async def commit(change: _TransactionChange) -> _Returned:
-            if edits := _as_field_edits(change.writes):
-                try:
-                    await send(edits, change)
-                    return change.result
-                except HubError as error:
-                    if not _needs_whole_values(error):
-                        raise
             if change.writes or change.tasks:
-                await send(change.writes, change)
+                body = _without_none(
+                    agent_id=self.agent, writes=change.writes, checks=change.checks or None, tasks=change.tasks or None,
+                    lease=_token_of(lease))
+                await self._swarm._call(
+                    "POST", "/batch", body, key=_idempotency_key(), has="keys", is_fenced=lease is not False)
             return change.result
 
-        return await _run_transaction(self._swarm, function, commit, attempts)
+        return await _run_transaction(self._swarm, function, _with_edits_first(commit), attempts)
 
     async def prepare(
         self, function: Callable[[AsyncTransaction], Awaitable[_Returned]], *, attempts: int = _DEFAULT_ATTEMPTS

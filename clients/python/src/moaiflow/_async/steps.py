@@ -20,7 +20,7 @@ from .._workers.tracing import _step_span
 from .copy_registry import _AsyncCopyRegistry
 from .edit_waits import _forget_edits
 from .step_run import _AsyncStepRun
-from .transaction import _DEFAULT_ATTEMPTS, _run_transaction
+from .transaction import _DEFAULT_ATTEMPTS, _run_transaction, _with_edits_first
 
 # The fields of a question that its answer belongs to.
 _ASKED_FIELDS = ("question", "choices", "person")
@@ -106,7 +106,8 @@ class _AsyncSteps(_AsyncStepRun):
 
         await self._settle_edits(name)
         if _is_transaction_function(result):
-            return await _run_transaction(self._member.swarm, result, commit, _DEFAULT_ATTEMPTS, math.inf)
+            return await _run_transaction(
+                self._member.swarm, result, _with_edits_first(commit), _DEFAULT_ATTEMPTS, math.inf)
         return await store(result)
 
     async def _restart(self, name: str) -> None:

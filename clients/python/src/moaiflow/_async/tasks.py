@@ -34,7 +34,7 @@ from ..types import (
 )
 from .agent import _AsyncAgent
 from .edit_waits import _drain_edits, _settle_edits
-from .transaction import _DEFAULT_ATTEMPTS, AsyncTransaction, _run_transaction
+from .transaction import _DEFAULT_ATTEMPTS, AsyncTransaction, _run_transaction, _with_edits_first
 
 
 @dataclass(frozen=True)
@@ -286,7 +286,8 @@ class _AsyncTasks(_AsyncAgent):
         if held := _HELD_LEASES.get(token):
             # The transaction must see the handler's edits.
             await _settle_edits(held)
-        return await _run_transaction(self.swarm, function, commit, attempts, patience, completes_task=True)
+        return await _run_transaction(
+            self.swarm, function, _with_edits_first(commit), attempts, patience, completes_task=True)
 
     async def _send_completion(self, token: str, fields: dict[str, JSON], id: str | None, **limits: Any) -> TaskOutcome:
         async with _completing([token]) as completed:

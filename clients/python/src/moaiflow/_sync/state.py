@@ -20,7 +20,6 @@ from .._core.frozen import _ABSENT
 from .._core.models import _OMITTED, JSON, Batch, Change, Reading, Written
 from .._documents.changes import PreparedChange, _Check, _TransactionChange
 from .._documents.writes import Edit
-from .._transactions.field_writes import _as_field_edits, _needs_whole_values
 from .._typed.model_types import _ModelClass, _ModelType
 from .._typed.shown_defaults import _shown_defaults
 from .._typed.stored_values import _stored_value
@@ -42,7 +41,7 @@ from .copies import SynchronizedCopy
 from .documents import _ConflictReader, _DocumentWriter
 from .live_collections import LiveCollection, _Conditions
 from .stores import _clear_stores, _send_stored
-from .transaction import _DEFAULT_ATTEMPTS, Transaction, _Returned, _run_transaction
+from .transaction import _DEFAULT_ATTEMPTS, Transaction, _Returned, _run_transaction, _with_edits_first
 
 if TYPE_CHECKING:
     from .swarm import Swarm
@@ -485,26 +484,16 @@ class State(StateReader, _DocumentWriter):
             OutOfBounds: An increment would leave its bounds. Nothing was written, and the function does not run again.
             Unreachable: The commit may or may not have been applied. Read the keys before you repeat the call.
         """
-        def send(writes: Sequence[JSON], change: _TransactionChange) -> None:
-            body = _without_none(
-                agent_id=self.agent, writes=writes, checks=change.checks or None, tasks=change.tasks or None,
-                lease=_token_of(lease))
-            self._swarm._call(
-                "POST", "/batch", body, key=_idempotency_key(), has="keys", is_fenced=lease is not False)
-
         def commit(change: _TransactionChange) -> _Returned:
-            if edits := _as_field_edits(change.writes):
-                try:
-                    send(edits, change)
-                    return change.result
-                except HubError as error:
-                    if not _needs_whole_values(error):
-                        raise
             if change.writes or change.tasks:
-                send(change.writes, change)
+                body = _without_none(
+                    agent_id=self.agent, writes=change.writes, checks=change.checks or None, tasks=change.tasks or None,
+                    lease=_token_of(lease))
+                self._swarm._call(
+                    "POST", "/batch", body, key=_idempotency_key(), has="keys", is_fenced=lease is not False)
             return change.result
 
-        return _run_transaction(self._swarm, function, commit, attempts)
+        return _run_transaction(self._swarm, function, _with_edits_first(commit), attempts)
 
     def prepare(
         self, function: Callable[[Transaction], _Returned], *, attempts: int = _DEFAULT_ATTEMPTS

@@ -21,7 +21,7 @@ from .._workers.tracing import _step_span
 from .copy_registry import _CopyRegistry
 from .edit_waits import _forget_edits
 from .step_run import _StepRun
-from .transaction import _DEFAULT_ATTEMPTS, _run_transaction
+from .transaction import _DEFAULT_ATTEMPTS, _run_transaction, _with_edits_first
 
 # The fields of a question that its answer belongs to.
 _ASKED_FIELDS = ("question", "choices", "person")
@@ -107,7 +107,8 @@ class _Steps(_StepRun):
 
         self._settle_edits(name)
         if _is_transaction_function(result):
-            return _run_transaction(self._member.swarm, result, commit, _DEFAULT_ATTEMPTS, math.inf)
+            return _run_transaction(
+                self._member.swarm, result, _with_edits_first(commit), _DEFAULT_ATTEMPTS, math.inf)
         return store(result)
 
     def _restart(self, name: str) -> None:

@@ -35,7 +35,7 @@ from ..types import (
 )
 from .agent import _Agent
 from .edit_waits import _drain_edits, _settle_edits
-from .transaction import _DEFAULT_ATTEMPTS, Transaction, _run_transaction
+from .transaction import _DEFAULT_ATTEMPTS, Transaction, _run_transaction, _with_edits_first
 
 
 @dataclass(frozen=True)
@@ -287,7 +287,8 @@ class _Tasks(_Agent):
         if held := _HELD_LEASES.get(token):
             # The transaction must see the handler's edits.
             _settle_edits(held)
-        return _run_transaction(self.swarm, function, commit, attempts, patience, completes_task=True)
+        return _run_transaction(
+            self.swarm, function, _with_edits_first(commit), attempts, patience, completes_task=True)
 
     def _send_completion(self, token: str, fields: dict[str, JSON], id: str | None, **limits: Any) -> TaskOutcome:
         with _completing([token]) as completed:

@@ -24,6 +24,7 @@ from .._documents.changes import _Approvable, _TransactionChange
 from .._documents.draft_edits import _plain_copy
 from .._http.retry import _conflict_pauses
 from .._transactions.call_log import _CallKind, _RunPhase, _unfinished_error
+from .._transactions.field_writes import _as_field_edits, _needs_whole_values
 from .._transactions.key_draft import _Addition, _KeyDraft
 from .._transactions.transaction_state import _ReadRequest, _TransactionState
 from .._typed.model_types import _ModelClass, _ModelType
@@ -343,6 +344,22 @@ def _wait_for_late_calls(
         else:
             return
         pauses = pauses + 1 if log.finished == finished and not log.running else 0
+
+
+def _with_edits_first(
+    commit: Callable[[_TransactionChange], _Returned]
+) -> Callable[[_TransactionChange], _Returned]:
+    """Commits only the changed parts of objects. If the hub rejects their form, it commits the whole values."""
+    def commit_edits(change: _TransactionChange) -> _Returned:
+        if edits := _as_field_edits(change.writes):
+            try:
+                return commit(dataclasses.replace(change, writes=edits))
+            except HubError as error:
+                if not _needs_whole_values(error):
+                    raise
+        return commit(change)
+
+    return commit_edits
 
 
 def _run_transaction(

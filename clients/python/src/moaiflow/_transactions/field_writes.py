@@ -1,20 +1,22 @@
-"""Finds the top-level fields that a transaction has changed in an object, so that it need not send the others."""
+"""Finds the parts that a transaction has changed in an object, so that it need not send the others."""
 
 from __future__ import annotations
 
 import marshal
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from .._core.errors import HubError
 from .._core.frozen import _ABSENT
 from .._core.models import JSON
 from .._diffs.patches import _is_same
-from .._diffs.paths import _format_path
+from .._diffs.paths import _format_path, _Path
 from .._documents.draft_edits import _plain_copy
 
 # With more changed fields, the whole object is sent, because each edit costs the hub a pass over the fields.
 _MAX_FIELD_EDITS = 16
+# A changed part of more bytes is searched for its changed parts. Sending a smaller one costs less than the search.
+_LARGE_PART_BYTES = 16_384
 # The errors that depend on the form of a write, or name a place in it.
 _FORM_ERRORS = ("malformed", "invalid", "too_large", "value_too_large")
 
@@ -55,14 +57,40 @@ class _FieldChanges:
         if all(_is_same(self.value.get(name, _ABSENT), self.seen.get(name, _ABSENT)) for name in self.names):
             return None
         write = _ObjectWrite(state_key=key, merge=self.value)
-        write.edits = [
-            {"op": "set", "path": _format_path((name,)), "value": self.value[name]} if name in self.value
-            else {"op": "remove", "path": _format_path((name,))}
-            for name in self.names]
+        write.edits = []
+        for name in self.names:
+            write.edits += _edits_at((name,), self.seen.get(name, _ABSENT), self.value.get(name, _ABSENT))
         return write
 
 
-def _as_field_edits(writes: Sequence[Mapping[str, JSON]]) -> list[Mapping[str, JSON]] | None:
+def _edits_at(path: _Path, old: JSON, new: JSON) -> list[dict[str, JSON]]:
+    """The edits that turn one plain value into another. Either may be absent."""
+    if new is _ABSENT:
+        return [{"op": "remove", "path": _format_path(path)}]
+    is_large = type(old) is type(new) and type(new) in (dict, list) and len(marshal.dumps(new)) > _LARGE_PART_BYTES
+    edits = _edits_within(path, old, new) if is_large else None
+    return [{"op": "set", "path": _format_path(path), "value": new}] if edits is None else edits
+
+
+def _edits_within(path: _Path, old: JSON, new: JSON) -> list[dict[str, JSON]] | None:
+    """Takes two objects or two lists. Returns None if they need too many edits, or the list has become shorter."""
+    if isinstance(new, dict):
+        pairs, added = ((name, old.get(name, _ABSENT), new.get(name, _ABSENT)) for name in old | new), []
+    elif len(new) >= len(old):
+        pairs, added = ((str(index), item, new[index]) for index, item in enumerate(old)), new[len(old):]
+    else:
+        return None
+    edits: list[dict[str, JSON]] = []
+    for segment, before, after in pairs:
+        if before is _ABSENT or after is _ABSENT or marshal.dumps(before, 2) != marshal.dumps(after, 2):
+            edits += _edits_at((*path, segment), before, after)
+            if len(edits) > _MAX_FIELD_EDITS:
+                return None
+    edits += [{"op": "append", "path": _format_path(path), "value": item} for item in added]
+    return edits if len(edits) <= _MAX_FIELD_EDITS else None
+
+
+def _as_field_edits(writes: Sequence[JSON]) -> list[JSON] | None:
     """Returns None if no write has a shorter form."""
     if not any(isinstance(write, _ObjectWrite) for write in writes):
         return None
