@@ -17,6 +17,7 @@ for variable, product in [("MOAI_FLOW", "moai-flow"), ("SCENARIO_SWIFT_DRIVER", 
     os.environ[variable] = os.path.abspath(os.environ.get(variable, ROOT / ".build/debug" / product))
 Path(os.environ.setdefault("PAGE_PICTURES", str(ROOT / ".build/page"))).mkdir(parents=True, exist_ok=True)
 # For the programs that tests start.
+os.environ["PATH"] = f"{ROOT / '.build-python/base'}{os.pathsep}{os.environ['PATH']}"
 os.environ["PYTHONPATH"] = os.pathsep.join(
     str(ROOT / folder) for folder in ("clients/python/src", "clients/python/tests", "Examples/Python", "Tests/Support")
 )
