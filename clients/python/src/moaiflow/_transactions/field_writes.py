@@ -15,7 +15,7 @@ from .._documents.draft_edits import _plain_copy
 
 # With more changed fields, the whole object is sent, because each edit costs the hub a pass over the fields.
 _MAX_FIELD_EDITS = 16
-# A changed part of more bytes is searched for its changed parts. Sending a smaller one costs less than the search.
+# A changed part is sent whole up to this size. A lower value makes more edits, and a higher one larger requests.
 _LARGE_PART_BYTES = 16_384
 # The errors that depend on the form of a write, or name a place in it.
 _FORM_ERRORS = ("malformed", "invalid", "too_large", "value_too_large")
