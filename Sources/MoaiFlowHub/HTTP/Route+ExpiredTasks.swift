@@ -7,8 +7,8 @@ extension Route {
   /// The same route, but its `unknown_task` errors say whether the task has expired.
   func reportingExpiry() -> Route {
     Route(
-      method, path, summary, needs: permission, keys: keyRule, query: query, isConditional: isConditional, takes: takes,
-      answers: answers
+      method, path, summary, needs: permission, keys: keyRule, query: query, isConditional: isConditional,
+      takes: self.takes, answers: self.answers
     ) { [handler] request, hub in
       do { return try await handler(request, hub) } catch {
         throw await Route.expiry(behind: error, request, hub) ?? error

@@ -1,6 +1,7 @@
 import HTTPTypes
 import MoaiCRDT
 import MoaiFlow
+import Synchronization
 
 /// One endpoint of the HTTP API. Routing, the 405 responses and the OpenAPI document are all derived from ``all``.
 final class Route: Sendable {
@@ -18,22 +19,30 @@ final class Route: Sendable {
   /// Whether the route evaluates `If-Match` and `If-None-Match`.
   let isConditional: Bool
   let handler: Handler
-  /// The allowed fields of the body. Nil if the route takes no body.
-  let takes: [JSONSchema.Field]?
-  let answers: ResponseSchema
-  /// The names of the fields in ``takes``.
-  let names: Set<UTF8String>
   /// The names of the path parameters, in order.
   let segments: [String]
+  /// Runs when the route is first used, because making the schemas of all routes would delay a hub's first response.
+  private let makeSchemas: @Sendable () -> Schemas
+  private let madeSchemas = AtomicLazyReference<Schemas>()
+
+  /// The allowed fields of the body. Nil if the route takes no body.
+  var takes: [JSONSchema.Field]? { schemas.takes }
+  var answers: ResponseSchema { schemas.answers }
+  /// The names of the fields in ``takes``.
+  var names: Set<UTF8String> { schemas.names }
   /// Whether the fast path may serve it: it responds with JSON only, and waits only if the request has `wait_ms`.
-  let isFastPathEligible: Bool
+  var isFastPathEligible: Bool { schemas.isFastPathEligible }
   /// Whether the body may have `wait_ms`.
-  let takesWait: Bool
+  var takesWait: Bool { schemas.takesWait }
+
+  private var schemas: Schemas { madeSchemas.load() ?? madeSchemas.storeIfNil(makeSchemas()) }
 
   init(
     _ method: HTTPRequest.Method, _ path: String, _ summary: String, needs permission: Permission,
     keys keyRule: KeyRule = .denied,
-    query: Set<String> = [], isConditional: Bool = false, takes: [JSONSchema.Field]? = nil, answers: ResponseSchema,
+    query: Set<String> = [], isConditional: Bool = false,
+    takes: @autoclosure @escaping @Sendable () -> [JSONSchema.Field]? = nil,
+    answers: @autoclosure @escaping @Sendable () -> ResponseSchema,
     _ handler: @escaping Handler
   ) {
     self.method = method
@@ -45,15 +54,10 @@ final class Route: Sendable {
     self.query = query
     self.isConditional = isConditional
     self.handler = handler
-    self.takes = takes
-    self.answers = answers
-    names = Set((takes ?? []).map { UTF8String($0.name) })
+    makeSchemas = { Schemas(path: path, takes: takes(), answers: answers()) }
     segments = path.split(separator: "/").compactMap {
       $0.hasPrefix("{") ? String($0.dropFirst().dropLast()) : nil
     }
-    isFastPathEligible =
-      answers.fields != nil && answers.types.isEmpty && !names.contains("timeout_ms") && path != "/mcp"
-    takesWait = names.contains("wait_ms")
   }
 
   static let all: [Route] =
@@ -66,4 +70,22 @@ final class Route: Sendable {
 
   /// The path prefix of a swarm's routes.
   static let swarm = "/v1/swarms/{swarm}"
+}
+
+/// A route's request and response schemas, and what follows from them.
+private final class Schemas: Sendable {
+  let takes: [JSONSchema.Field]?
+  let answers: ResponseSchema
+  let names: Set<UTF8String>
+  let isFastPathEligible: Bool
+  let takesWait: Bool
+
+  init(path: String, takes: [JSONSchema.Field]?, answers: ResponseSchema) {
+    self.takes = takes
+    self.answers = answers
+    names = Set((takes ?? []).map { UTF8String($0.name) })
+    isFastPathEligible =
+      answers.fields != nil && answers.types.isEmpty && !names.contains("timeout_ms") && path != "/mcp"
+    takesWait = names.contains("wait_ms")
+  }
 }

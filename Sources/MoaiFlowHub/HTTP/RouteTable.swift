@@ -13,6 +13,8 @@ struct RouteTable: Sendable {
     fileprivate let literals: [[UInt8]]
     /// For each segment, the parameter's name, or an empty string for a literal.
     fileprivate let names: [String]
+    /// One bit for each segment, which is set for a parameter. Of two templates that fit, the lower rank wins.
+    fileprivate let rank: Int
 
     fileprivate init(_ template: String, _ routes: [Route]) {
       self.template = template
@@ -20,6 +22,7 @@ struct RouteTable: Sendable {
       let segments = template.split(separator: "/")
       literals = segments.map { $0.hasPrefix("{") ? [] : Array($0.utf8) }
       names = segments.map { $0.hasPrefix("{") ? String($0.dropFirst().dropLast()) : "" }
+      rank = literals.reduce(0) { 2 * $0 + ($1.isEmpty ? 1 : 0) }
     }
 
     /// The value of the `Allow` header.
@@ -44,8 +47,7 @@ struct RouteTable: Sendable {
 
   init(_ routes: [Route]) {
     let all = Dictionary(grouping: routes, by: \.path).map { Resource($0.key, $0.value) }
-    func rank(_ resource: Resource) -> [Int] { resource.literals.map { $0.isEmpty ? 1 : 0 } }
-    for resource in all.sorted(by: { rank($0).lexicographicallyPrecedes(rank($1)) }) {
+    for resource in all.sorted(by: { $0.rank < $1.rank }) {
       while resources.count <= resource.literals.count { resources.append([]) }
       resources[resource.literals.count].append(resource)
     }
