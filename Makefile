@@ -44,7 +44,9 @@ setup: ## check the compiler; install libsqlite3-dev and zlib1g-dev if they are 
 
 .PHONY: quickstart
 quickstart: setup ## build only the library and SQLite, and run Examples/MainJob
-	@swift build --package-path Examples/MainJob --scratch-path .build-quickstart -debug-info-format none
+	@# Each batch of files checks the module's declarations again, so fewer batches take less time.
+	@swift build --package-path Examples/MainJob --scratch-path .build-quickstart -debug-info-format none \
+	  --disable-index-store -Xswiftc -driver-batch-size-limit -Xswiftc 500
 	@echo
 	@.build-quickstart/debug/MainJob
 
