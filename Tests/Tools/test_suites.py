@@ -49,11 +49,11 @@ def test_essential(): pass
 @pytest.mark.benchmark
 def test_speed(): pass
 @pytest.mark.slow
-@pytest.mark.parametrize("row", range(5))
+@pytest.mark.parametrize("row", range(9))
 def test_slow(row): pass
 @pytest.mark.slow
 @pytest.mark.real_time
-@pytest.mark.parametrize("row", range(5))
+@pytest.mark.parametrize("row", range(9))
 def test_slow_and_timed(row): pass
 """
 BUSY = """
@@ -180,9 +180,11 @@ def test_five_shares_run_each_slow_test_once(run, tmp_path):
     assert tests_of("python-process") == ["test_quick", "test_essential"]
     assert tests_of("python-real-time") == ["test_timed"]
     shares = [tests_of(f"share-{number}") for number in range(1, 6)]
-    assert sorted(shares) == [[f"test_slow[{row}]", f"test_slow_and_timed[{row}]"] for row in range(5)]
-    assert tests_of("python-process-2") == ["test_quick", "test_essential", shares[1][0]]
-    assert tests_of("python-real-time-2") == ["test_timed", shares[1][1]]
+    assert sorted(test for share in shares for test in share) == [
+        f"{name}[{row}]" for name in ("test_slow", "test_slow_and_timed") for row in range(9)]
+    assert [len(share) for share in shares] == [2, 4, 4, 4, 4]
+    assert tests_of("python-process-1") == ["test_quick", "test_essential", shares[0][0]]
+    assert tests_of("python-real-time-1") == ["test_timed", shares[0][1]]
 
 
 @pytest.mark.parametrize("marker", ["slow", "real_time"])

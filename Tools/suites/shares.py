@@ -14,6 +14,8 @@ if TYPE_CHECKING:
     import pytest
 
 COUNT = 5
+# Share 1 gets half as many tests as the others, because it also has the quickstart's build.
+TURNS = (1, 2, 3, 4, 5, 2, 3, 4, 5)
 
 
 def needs_a_share(item: pytest.Item) -> bool:
@@ -31,7 +33,7 @@ class Dealer:
     def next_share(self, file: str) -> int:
         self._dealt[file] += 1
         # Without the offset, the first share would get the only test of each small file.
-        return (zlib.crc32(file.encode()) + self._dealt[file]) % COUNT + 1
+        return TURNS[(zlib.crc32(file.encode()) + self._dealt[file]) % len(TURNS)]
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
