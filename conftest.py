@@ -21,6 +21,8 @@ os.environ["PATH"] = f"{ROOT / '.build-python/base'}{os.pathsep}{os.environ['PAT
 os.environ["PYTHONPATH"] = os.pathsep.join(
     str(ROOT / folder) for folder in ("clients/python/src", "clients/python/tests", "Examples/Python", "Tests/Support")
 )
+# Node would parse these certificates at each start, which triples its time. The tests reach only their own servers.
+os.environ.pop("NODE_EXTRA_CA_CERTS", None)
 # The Claude Agent SDK is installed there without its dependencies, which .build-python has.
 sys.path += map(str, ROOT.glob(".build-coding-agents/lib/python*/site-packages"))
 
