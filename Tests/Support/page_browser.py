@@ -45,6 +45,8 @@ class PageTestCase(unittest.TestCase):
         options.binary_location = BROWSER
         for argument in ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"]:
             options.add_argument(argument)
+        # Loading the address bar's popups would take two thirds of the browser's start.
+        options.add_argument("--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup")
         for argument in cls.browser_arguments:
             options.add_argument(argument)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
