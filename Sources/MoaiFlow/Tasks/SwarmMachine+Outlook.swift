@@ -3,10 +3,14 @@ import MoaiCRDT
 extension SwarmMachine {
   func outlook(
     for agent: AgentID, separatingFiles: Bool = false, selecting capability: UTF8String? = nil,
-    declaringSteps: Bool = false
+    declaringSteps: Bool = false, sampleSize: Int = TaskOutlook.looks
   ) -> TaskOutlook {
     let tasks = core.tasks
-    let awaited = tasks.held.filter { $0.key != agent }.values.joined().map { (waiting: tasks.awaiting($0), task: $0) }
+    var awaited: [(waiting: Int, task: TaskID)] = []
+    for (holder, held) in tasks.held where holder != agent {
+      guard awaited.count < sampleSize else { break }
+      for id in held.prefix(sampleSize - awaited.count) { awaited.append((tasks.awaiting(id), id)) }
+    }
     let first = awaited.sorted { ($1.waiting, $0.task) < ($0.waiting, $1.task) }.prefix(TaskOutlook.holdingLimit)
     let holdings = first.compactMap { waiting, id -> TaskOutlook.Holding? in
       guard let record = tasks[id], let holder = record.lease?.agent else { return nil }
@@ -16,11 +20,13 @@ extension SwarmMachine {
     }
     func count(_ state: TaskState) -> Int { tasks.counts[state] ?? 0 }
     let found = core.reasonsAgainstTasks(
-      for: agent, separatingFiles: separatingFiles, selecting: capability, declaringSteps: declaringSteps)
+      for: agent, separatingFiles: separatingFiles, selecting: capability, declaringSteps: declaringSteps,
+      sampleSize: sampleSize)
     return TaskOutlook(
       ready: count(.ready), held: count(.leased), waiting: count(.waiting), blocked: count(.blocked),
       dead: count(.dead), completed: count(.completed), reasons: found.reasons, fileHolder: found.fileHolder,
-      holdings: holdings, absentAssignee: found.absentAssignee, limited: found.limited, fullLimit: found.fullLimit)
+      holdings: holdings, absentAssignee: found.absentAssignee, limited: found.limited, fullLimit: found.fullLimit,
+      sampleSize: sampleSize)
   }
 
   // MARK: Silent holders
@@ -80,7 +86,7 @@ extension Swarm {
     step {
       $0.outlook(
         for: agent, separatingFiles: separatingFiles, selecting: capability.map { UTF8String($0) },
-        declaringSteps: declaringSteps)
+        declaringSteps: declaringSteps, sampleSize: TaskOutlook.claimSampleSize)
     }
   }
 }

@@ -63,17 +63,21 @@ public struct TaskOutlook: Sendable, Hashable {
   public internal(set) var limited = 0
   /// The name of a full limit that holds back such a task.
   public internal(set) var fullLimit: String?
+  /// The most held, limited or unready tasks that were examined.
+  var sampleSize = TaskOutlook.looks
 
   static let holdingLimit = 10
-  /// The most tasks, or kinds of ready tasks, whose reasons are counted. A higher limit slows down empty claims.
+  /// The most tasks, or kinds of ready tasks, whose reasons are counted.
   static let looks = 1_000
+  /// An empty claim examines fewer tasks, so that a large backlog does not slow down idle workers.
+  static let claimSampleSize = 100
 }
 
 extension TaskOutlook: CustomStringConvertible {
   /// In one sentence, as `3 tasks wait for "report hours", which cat holds, silent for 9 min`.
   public var description: String {
     func tasks(_ count: Int) -> String { count == 1 ? "1 task" : "\(count) tasks" }
-    let isWhole = ready + waiting + blocked <= TaskOutlook.looks
+    let isWhole = ready + waiting + blocked <= sampleSize
     var parts = Reason.allCases.compactMap { reason in
       reasons[reason].map { count in
         let such = example(of: reason).map { ", such as \($0)" } ?? ""
@@ -148,7 +152,8 @@ struct ClaimObstacles {
 extension SwarmState {
   /// Why an agent does not get the open tasks, and which agent holds files that a ready task needs.
   func reasonsAgainstTasks(
-    for agent: AgentID, separatingFiles: Bool, selecting capability: UTF8String? = nil, declaringSteps: Bool = false
+    for agent: AgentID, separatingFiles: Bool, selecting capability: UTF8String? = nil, declaringSteps: Bool = false,
+    sampleSize: Int = TaskOutlook.looks
   ) -> ClaimObstacles {
     guard !tasks.demands.counts.isEmpty || !tasks.index.unready.isEmpty else { return ClaimObstacles() }
     let (capabilities, capacity) = ability(of: agent)
@@ -181,8 +186,9 @@ extension SwarmState {
     }
 
     var reasons: [TaskOutlook.Reason: Int] = [:]
-    var (limited, looksLeft) = (0, TaskOutlook.looks)
+    var (limited, looksLeft) = (0, sampleSize)
     var fullLimit: UTF8String?
+    // Workers decide by `limited` and `fileHolder` whether to stop, so these do not depend on the sample.
     for (demand, count) in tasks.demands.counts.prefix(TaskOutlook.looks) {
       if let reason = reason(againstReady: demand) {
         reasons[reason, default: 0] += count
@@ -196,7 +202,7 @@ extension SwarmState {
         }
       }
     }
-    for id in tasks.index.unready.prefix(TaskOutlook.looks) {
+    for id in tasks.index.unready.prefix(sampleSize) {
       if let reason = tasks[id].flatMap(reason(againstUnready:)) { reasons[reason, default: 0] += 1 }
     }
     return ClaimObstacles(

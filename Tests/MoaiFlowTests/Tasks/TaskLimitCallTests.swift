@@ -34,6 +34,18 @@ import Testing
     #expect(try await next.map(\.payload) == [1])
   }
 
+  @Test("§9.40 an empty claim examines only a sample of the full limits, but counts all tasks that wait for them")
+  func samplesFullLimits() async throws {
+    try await swarm.changeSettings(taskLimits: [TaskLimit("customer/*", running: 1)])
+    for number in 0..<240 { try await tasks.add(payload: number, limits: ["customer/\(number % 120)"]) }
+    #expect(try await tasks.claim(240).count == 120)
+
+    let brief = await swarm.outlook(for: .operator, separatingFiles: false, capability: nil, declaringSteps: true)
+    #expect(brief.limited == 120 && brief.reasons == [.limit: 100] && brief.holdings.count == 10)
+    #expect(brief.description.hasPrefix("at least 100 tasks wait for a named limit"))
+    #expect(try await tasks.outlook().reasons == [.limit: 120])
+  }
+
   @Test("§9.40 a limit that opens wakes few of the waiting claims, and one that is lifted wakes all")
   func wakesFew() async throws {
     try await swarm.changeSettings(taskLimits: [TaskLimit("model", running: 1)])
