@@ -7,6 +7,9 @@ extension WriteRequest {
   ]
   /// Fields of a write by operations.
   package static let operationFields: Set<UTF8String> = ["ops", "base", "if_revision", "crdt_type", "strategy"]
+  /// The fields that a write of a batch can have, whatever its kind.
+  private static let batchFields = valueFields.union(operationFields).union(DocumentWrite.fieldNames)
+    .union(["state_key", "delete"])
 
   /// A whole value: `{value, crdt_type?, strategy?, base?, replace?, share?, if_revision?}`.
   package init(value fields: WireObject, of key: StateKey) throws(WireError) {
@@ -40,11 +43,7 @@ extension WriteRequest {
       try self.init(check: json, at: place)
       return
     }
-    let all = try WireObject(
-      json, at: place,
-      allowing: WriteRequest.valueFields.union(WriteRequest.operationFields).union(DocumentWrite.fieldNames).union([
-        "state_key", "delete",
-      ]))
+    let all = try WireObject(json, at: place, allowing: WriteRequest.batchFields)
     guard let key = try all.name("state_key", StateKey.init) else {
       throw WireError(place.appending("state_key"), "the field is missing")
     }

@@ -1,11 +1,17 @@
 /// Text in paths and queries (RFC 3986, section 2.1).
 enum PercentEncoding {
-  private static let unreserved = Set("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~".utf8)
+  private static func isUnreserved(_ byte: UInt8) -> Bool {
+    switch Unicode.Scalar(byte) {
+    case "a"..."z", "A"..."Z", "0"..."9", "-", ".", "_", "~": true
+    default: false
+    }
+  }
 
   /// Everything but the unreserved characters escaped.
   static func encode(_ text: String) -> String {
-    text.utf8.reduce(into: "") { encoded, byte in
-      if unreserved.contains(byte) {
+    if text.utf8.allSatisfy(isUnreserved) { return text }
+    return text.utf8.reduce(into: "") { encoded, byte in
+      if isUnreserved(byte) {
         encoded.unicodeScalars.append(Unicode.Scalar(byte))
       } else {
         encoded += "%" + (byte < 16 ? "0" : "") + String(byte, radix: 16, uppercase: true)
