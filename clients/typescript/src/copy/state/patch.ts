@@ -2,11 +2,12 @@
 
 import {MoaiFlowError} from "../../errors.js";
 import type {Json, JsonObject} from "../../json.js";
-import {compareUtf8, utf8Length} from "../../platform/utf8.js";
+import {utf8Length} from "../../platform/utf8.js";
 import {Anchor, indexAt, offsetAt, rememberAnchor} from "../values/offsets.js";
 import {applySplices, Splice} from "../values/splices.js";
 import {compareTexts} from "../values/text-diff.js";
-import {childPath, fieldOf, indexIn, isEqual, isRecord, Maybe, segmentsOf, withFields} from "../values/tree.js";
+import {childPath, fieldOf, indexIn, isEqual, isRecord, Maybe, replacedFields} from "../values/tree.js";
+import {segmentsOf, withFields} from "../values/tree.js";
 
 /** A shorter string without a line break is replaced as a whole, unless it is a typed text. */
 const MIN_TEXT_BYTES = 64;
@@ -122,9 +123,7 @@ class Comparison {
   }
 
   private compareObjects(path: string, before: JsonObject, after: JsonObject): void {
-    const changed = Object.keys(before).filter(name => before[name] !== fieldOf(after, name));
-    const added = Object.keys(after).filter(name => !Object.hasOwn(before, name));
-    for (const name of changed.concat(added).sort(compareUtf8)) {
+    for (const name of replacedFields(before, after)) {
       this.compare(childPath(path, name), fieldOf(before, name), fieldOf(after, name));
     }
   }

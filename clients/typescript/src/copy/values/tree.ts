@@ -38,6 +38,13 @@ export function withFields(object: JsonObject, fields: Array<[string, Maybe]>): 
   return objectOf(new Map([...Object.entries(object), ...fields]));
 }
 
+/** The sorted names of the fields that are added, removed or not identical. Their values may still be equal. */
+export function replacedFields(before: JsonObject, after: JsonObject): string[] {
+  const changed = Object.keys(before).filter(name => before[name] !== fieldOf(after, name));
+  const added = Object.keys(after).filter(name => !Object.hasOwn(before, name));
+  return changed.concat(added).sort(compareUtf8);
+}
+
 /** Compares as the hub does, so `2.0` differs from `2`. */
 export function isEqual(first: Maybe, second: Maybe): boolean {
   if (first === second) return true;
