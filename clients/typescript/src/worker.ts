@@ -281,22 +281,29 @@ export class Worker<Payload> {
       Promise<void> {
     const {lease: {token}, signal} = job;
     const pushed = {writes: job.writes.splice(0), messages: job.messages.splice(0)};
+    let sending = pushed;
     const run: TransactionFunction = tx => {
       // What an earlier run has pushed must not be sent.
       job.writes.length = 0;
       job.messages.length = 0;
+      sending = pushed;
       return change(tx);
     };
     let commits = 0;
     await runTransaction(this.api, "completion", run, {signal}, async ({writes, checks, result}, additions) => {
       await handler.edits.settle(signal);
+      // A second commit of this run must send them again.
+      sending = {
+        writes: [...sending.writes, ...job.writes.splice(0)],
+        messages: [...sending.messages, ...job.messages.splice(0)],
+      };
       const completion = {
         ...additions,
         token,
         result,
-        writes: unlessEmpty([...pushed.writes, ...job.writes.splice(0), ...writes]),
+        writes: unlessEmpty([...sending.writes, ...writes]),
         checks: unlessEmpty(checks),
-        messages: unlessEmpty([...pushed.messages, ...job.messages.splice(0)]),
+        messages: unlessEmpty(sending.messages),
       };
       // After one conflict another is likely, and each conflict would cost the release of a claimed task.
       const freed = commits++ === 0 ? slot : undefined;

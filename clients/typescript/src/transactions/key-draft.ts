@@ -3,6 +3,7 @@ import {isContainer, isEqual, Maybe} from "../copy/values/tree.js";
 import type {Check, EditFields, Write} from "../generated/requests.js";
 import type {Json} from "../json.js";
 import {Bounds, hasBounds, isWithin, outOfBounds} from "./bounds.js";
+import {fieldEdits} from "./field-writes.js";
 import {isIndex, isItemId, partAt, Path, place, pointerOf, startsWith} from "./paths.js";
 import {Amount, isInteger, sum} from "./sums.js";
 
@@ -148,6 +149,12 @@ export class KeyDraft {
       return op === "increment" && path === "" && isInteger(by) && !hasBounds(bounds) ? [{op, by}] : [];
     });
     return ops.length === edits.length ? {stateKey, ops} : {stateKey, edits};
+  }
+
+  /** Takes the result of `write`, and returns a write of only the changed parts if there is one. */
+  shorten(write: Write): Write {
+    const edits = fieldEdits(this.partAround([])?.seen, write.merge as Maybe);
+    return edits ? {stateKey: this.key, edits} : write;
   }
 
   private wholeWrite(part: OpenedPart): Write|undefined {

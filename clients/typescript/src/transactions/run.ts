@@ -6,7 +6,7 @@ import {freeze, Frozen} from "../copy/values/frozen.js";
 import {checkPointer} from "../copy/values/texts.js";
 import {segmentsOf} from "../copy/values/tree.js";
 import {MoaiFlowError} from "../errors.js";
-import type {Check, Completion, NewTask} from "../generated/requests.js";
+import type {Check, Completion, NewTask, Write} from "../generated/requests.js";
 import {stringify} from "../json.js";
 import {parse} from "../json-parser.js";
 import type {QuestionOptions} from "../questions.js";
@@ -56,6 +56,12 @@ export class TransactionRun implements Transaction {
       const writes = [...this.drafts.values()].flatMap(draft => draft.write() ?? []);
       return {writes, checks: this.checks, result};
     });
+  }
+
+  /** Replaces the prepared writes of whole objects with edits. Returns undefined if no write has a shorter form. */
+  shorten(writes: readonly Write[]): Write[]|undefined {
+    const shortened = writes.map(write => this.draftOf(write.stateKey).shorten(write));
+    return shortened.some((write, index) => write !== writes[index]) ? shortened : undefined;
   }
 
   read<T>(key: string, options: PartOptions = {}): Promise<Frozen<T>|undefined> {

@@ -11,7 +11,10 @@ type Outcome<T> = {
   committed: T
 }|{stale: HubError};
 
-/** Must send each change under a new idempotency key, because a failed check uses up its key. */
+/**
+ * Must send each change under a new idempotency key, because a failed check uses up its key. It is called twice for one
+ * run if the hub rejects the edits that stand for whole values.
+ */
 type Commit<Result, Committed> = (prepared: PreparedChange<Result>, additions: Additions) => Promise<Committed>;
 
 export async function runTransaction<Result, Committed>(
@@ -51,7 +54,11 @@ async function attemptOnce<Result, Committed>(
     scope.dispose();
   }
   try {
-    return {committed: await commit(prepared, run.additions)};
+    // An approver sees the whole values.
+    const edits = purpose === "approval" ? undefined : run.shorten(prepared.writes);
+    const send = (writes = prepared.writes) => commit({...prepared, writes}, run.additions);
+    if (!edits) return {committed: await send()};
+    return {committed: await send(edits).catch(error => needsWholeValues(error) ? send() : Promise.reject(error))};
   } catch (error) {
     if (isFailedCheck(error) && !mayHaveApplied(error)) return {stale: error};
     throw error;
@@ -65,6 +72,11 @@ export function isTransactionFunction(returned: unknown): returned is Transactio
 
 function isFailedCheck(error: unknown): error is HubError {
   return hasCode(error, "check_failed");
+}
+
+/** These errors depend on the form of a write, or name a place in it. The program must get those of its own value. */
+function needsWholeValues(error: unknown): boolean {
+  return hasCode(error, "malformed", "invalid", "too_large", "value_too_large") && !mayHaveApplied(error);
 }
 
 function withAdvice(error: HubError, attempts: number): HubError {

@@ -59,7 +59,7 @@ function describe(bytes: number): string {
 }
 
 /** Measures each array and object only once. */
-function sizeOf(value: Json): Size {
+export function sizeOf(value: Json): Size {
   if (!isContainer(value)) return {bytes: utf8Length(stringify(value)), depth: 0};
   const known = sizes.get(value);
   if (known) return known;
