@@ -326,6 +326,12 @@ bench-durable: setup ## compare steps, children and waits with DBOS and Absurd o
 	@Tools/build --configuration release --product moai-flow
 	PYTHONPATH=clients/python/src:Tools/peers .build-python/bin/python -B Tools/bench/durable .build/release/moai-flow
 
+.PHONY: bench-waiting
+bench-waiting: setup ## measure the memory of 100,000 waiting tasks, and a claim beside them and 10,000 full limits
+	@Tools/python.sh
+	@Tools/build --configuration release --product moai-flow
+	PYTHONPATH=clients/python/src .build-python/bin/python -B Tools/bench/waiting-tasks .build/release/moai-flow
+
 .PHONY: bench-width
 bench-width: setup ## check that no feature's cost outgrows its job; choose with PART="steps tasks" and SCALE=0.7
 	@Tools/python.sh
