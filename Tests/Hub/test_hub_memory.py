@@ -107,7 +107,7 @@ def test_stalled_readers_give_way_to_one_that_reads():
             reader.sendall(
                 b"GET /v1/swarms/default/changes HTTP/1.1\r\nHost: 127.0.0.1\r\nAccept: text/event-stream\r\n\r\n")
         eventually(lambda: hub.metric("moai_flow_memory_reserved_bytes") > 20_000_000)
-        # On a busy machine, dropping the readers in turn can exceed the 20 s that one request waits for memory.
+        # On a busy machine, dropping the readers in turn can take longer than a request may wait for memory (20 s).
         with contextlib.closing(hub.client) as patient:
             assert len(patient.swarm().state.value("report")) == 7_000_000
         assert hub.metric("moai_flow_memory_reserved_bytes") < 256_000_000 / 3
