@@ -17,7 +17,7 @@ from websockets.asyncio.client import connect
 # With its name, quotes and separators.
 FIELD_BYTES = 100
 EDITED_FIELD = "field00001"
-POLL_INTERVAL = 0.001
+TIMEOUT_SECONDS = 30
 
 
 @dataclass(frozen=True)
@@ -37,20 +37,37 @@ class Document:
 class CopyGroup:
     """The first copy writes one field, and the others read it."""
 
-    def __init__(self, write: Callable[[str], None], readers: list[Callable[[], object]]) -> None:
+    def __init__(self, write: Callable[[str], None]) -> None:
         self._write = write
-        self._readers = readers
         self._numbers = itertools.count()
+        self._readers: list[Callable[[], object]] = []
+        self._behind: set[int] = set()
+        self._text = ""
+        self._arrived = asyncio.Event()
+        self._arrived_at = 0.0
+
+    def add_reader(self, read: Callable[[], object]) -> Callable[[], None]:
+        """Returns a function to call after each change of the reader's copy."""
+        number = len(self._readers)
+        self._readers.append(read)
+
+        def check() -> None:
+            if number in self._behind and read() == self._text:
+                self._behind.remove(number)
+                if not self._behind:
+                    self._arrived_at = time.perf_counter()
+                    self._arrived.set()
+
+        return check
 
     async def time_edit(self) -> float:
         """Returns the seconds from the start of an edit until all other copies show it."""
-        text = f"edit {next(self._numbers)}"
+        self._text, self._behind = f"edit {next(self._numbers)}", set(range(len(self._readers)))
+        self._arrived.clear()
         started = time.perf_counter()
-        self._write(text)
-        for read in self._readers:
-            while read() != text:
-                await asyncio.sleep(POLL_INTERVAL)
-        return time.perf_counter() - started
+        self._write(self._text)
+        await asyncio.wait_for(self._arrived.wait(), TIMEOUT_SECONDS)
+        return self._arrived_at - started
 
 
 @contextlib.asynccontextmanager
@@ -59,10 +76,11 @@ async def hub_copies(port: int, count: int, document: Document) -> AsyncIterator
         with copies[0].edit() as draft:
             document.fields(draft.value)[EDITED_FIELD] = text
 
-    def reader(copy: Any) -> Callable[[], object]:
-        return lambda: document.fields(copy.value)[EDITED_FIELD]
+    def watch(copy: Any) -> None:
+        check = group.add_reader(lambda: document.fields(copy.value)[EDITED_FIELD])
+        copy.on_change(lambda _: check())
 
-    key = uuid.uuid4().hex[:8]
+    group, key = CopyGroup(write), uuid.uuid4().hex[:8]
     copies: list[Any] = []
     async with contextlib.AsyncExitStack() as stack:
         for number in range(count):
@@ -73,7 +91,9 @@ async def hub_copies(port: int, count: int, document: Document) -> AsyncIterator
                 with copies[0].edit() as draft:
                     draft.value = document.build(dict)
                 await copy.flush()
-        yield CopyGroup(write, [reader(copy) for copy in copies[1:]])
+            else:
+                watch(copies[-1])
+        yield group
 
 
 @contextlib.asynccontextmanager
@@ -81,9 +101,19 @@ async def pycrdt_copies(port: int, count: int, document: Document) -> AsyncItera
     def write(text: str) -> None:
         document.fields(roots[0])[EDITED_FIELD] = text
 
-    def reader(root: Any) -> Callable[[], object]:
-        return lambda: document.fields(root)[EDITED_FIELD]
+    async def watch(root: Any) -> None:
+        """Returns once the copy has the document."""
+        check, changed = group.add_reader(lambda: document.fields(root)[EDITED_FIELD]), asyncio.Event()
 
+        def on_change(_: object) -> None:
+            changed.set()
+            check()
+
+        root.observe_deep(on_change)
+        if len(root) == 0:
+            await asyncio.wait_for(changed.wait(), TIMEOUT_SECONDS)
+
+    group = CopyGroup(write)
     url = f"ws://127.0.0.1:{port}/{uuid.uuid4().hex[:8]}"
     roots: list[Any] = []
     async with contextlib.AsyncExitStack() as stack:
@@ -94,7 +124,7 @@ async def pycrdt_copies(port: int, count: int, document: Document) -> AsyncItera
                 root.update(document.build(pycrdt.Map))
             connection = await stack.enter_async_context(connect(url, proxy=None, **SOCKET_OPTIONS))
             await stack.enter_async_context(pycrdt.Provider(copy, SocketChannel(connection)))
-            while len(root) == 0:
-                await asyncio.sleep(POLL_INTERVAL)
             roots.append(root)
-        yield CopyGroup(write, [reader(root) for root in roots[1:]])
+            if number > 0:
+                await watch(root)
+        yield group

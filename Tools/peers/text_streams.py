@@ -9,12 +9,12 @@ from dataclasses import dataclass
 from typing import Any
 
 import pycrdt
-from copy_groups import POLL_INTERVAL
 from moaiflow import AsyncHub
 from pycrdt_server import SOCKET_OPTIONS, SocketChannel
 from websockets.asyncio.client import connect
 
 WATCHERS = 5
+POLL_INTERVAL = 0.001
 # Both systems start with this text, which tells a watcher that it is connected.
 GREETING = "> "
 
