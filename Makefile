@@ -267,6 +267,11 @@ bench-rights: setup ## compare reads and writes with and without key patterns
 	@Tools/build --configuration release --product moai-flow
 	python3 -B Tools/bench/key-patterns .build/release/moai-flow
 
+.PHONY: bench-slow-disk
+bench-slow-disk: setup ## compare the latency of reads with and without 10 ms added to each flush
+	@Tools/build --configuration release --product moai-flow
+	python3 -B Tools/bench/slow-disk .build/release/moai-flow
+
 .PHONY: bench-questions
 bench-questions: setup ## compare requests beside few and many open questions
 	@Tools/build --configuration release --product moai-flow
