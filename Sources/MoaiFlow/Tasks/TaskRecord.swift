@@ -1,12 +1,14 @@
 public import MoaiCRDT
 
 /// What the journal knows of a task.
+///
+/// The table of tasks has up to 2.7 slots for each record, so the parts that a waiting task lacks are boxed.
 public struct TaskRecord: Sendable, Hashable {
   public var specification: TaskSpecification { request.specification }
   private var request: Request
-  public let author: AgentID
+  public var author: AgentID { request.author }
   /// Journal time, in milliseconds since 1970; so are all instants here.
-  public let createdAt: Int64
+  public var createdAt: Int64 { request.createdAt }
   public internal(set) var state = TaskState.waiting
   /// How often it was given out, releases not counted.
   public internal(set) var attempt: Int64 = 0
@@ -16,12 +18,20 @@ public struct TaskRecord: Sendable, Hashable {
   public internal(set) var deadline: Int64?
   /// When it became ready the last time; nil: it never was.
   public internal(set) var readyAt: Int64?
-  public internal(set) var lease: TaskLease?
+  public internal(set) var lease: TaskLease? {
+    get { boxedLease?.value }
+    set { boxedLease = newValue.map { .value($0) } }
+  }
+  private var boxedLease: Boxed<TaskLease>?
   public internal(set) var result: StateValue?
   /// The newest attempts that came to nothing, oldest first, at most 5.
   public internal(set) var failures: [TaskFailure] = []
   /// The entry that ended it, and the lease under which that was done.
-  public internal(set) var end: TaskEnd?
+  public internal(set) var end: TaskEnd? {
+    get { boxedEnd?.value }
+    set { boxedEnd = newValue.map { .value($0) } }
+  }
+  private var boxedEnd: Boxed<TaskEnd>?
   /// The last entry that changed it.
   public internal(set) var revision: Revision
 
@@ -30,7 +40,11 @@ public struct TaskRecord: Sendable, Hashable {
   /// The last ten notes, oldest first.
   public internal(set) var notes: [TaskNote] = []
   /// The task whose `spawn` has added it, while that task is kept.
-  public internal(set) var parent: TaskID?
+  public internal(set) var parent: TaskID? {
+    get { boxedParent?.value }
+    set { boxedParent = newValue.map { .value($0) } }
+  }
+  private var boxedParent: Boxed<TaskID>?
   /// Cancelled tasks that it waits for and that are forgotten.
   var lostDependencies = 0
   /// Whether only a claim that declares steps can take it. The ready queue depends on it, so do not change it while the
@@ -54,14 +68,21 @@ public struct TaskRecord: Sendable, Hashable {
 
   static let failureLimit = 5
 
-  /// What a task's maker asked for, outside of its record: records are copied often, and that never changes.
+  /// The parts that never change. They are on the heap, because records are copied often.
   private final class Request: Sendable, Hashable {
     let specification: TaskSpecification
+    let author: AgentID
+    let createdAt: Int64
 
-    init(_ specification: TaskSpecification) { self.specification = specification }
+    init(_ specification: TaskSpecification, by author: AgentID, at time: Int64) {
+      self.specification = specification
+      self.author = author
+      createdAt = time
+    }
 
     static func == (left: Request, right: Request) -> Bool {
-      left === right || left.specification == right.specification
+      left === right
+        || (left.specification, left.author, left.createdAt) == (right.specification, right.author, right.createdAt)
     }
 
     func hash(into hasher: inout Hasher) { hasher.combine(specification) }
@@ -90,14 +111,12 @@ public struct TaskRecord: Sendable, Hashable {
   var unassigned: TaskRecord {
     var (record, wanted) = (self, specification)
     wanted.agent = nil
-    record.request = Request(wanted)
+    record.request = Request(wanted, by: author, at: createdAt)
     return record
   }
 
   init(_ specification: TaskSpecification, by author: AgentID, at revision: Revision, _ time: Int64) {
-    request = Request(specification)
-    self.author = author
-    createdAt = time
+    request = Request(specification, by: author, at: time)
     notBefore = specification.notBefore
     deadline = specification.deadline
     self.revision = revision
