@@ -56,7 +56,7 @@ public struct ChangePreview: Sendable, Hashable {
   .adding(\.reason) { .optional("reason", $0, .string) }
   .adding(\.needsPerson) { .mark("needs_person", $0) }
 
-  package static let list = JSONRecord<[ChangePreview]>(.field("changes", \.self, .list(form.form))) { $0 }
+  package static let list = JSONRecord<[ChangePreview]>(.field("changes", { @Sendable in $0 }, .list(form.form))) { $0 }
 }
 
 extension ChangePreview.KeyDiff {

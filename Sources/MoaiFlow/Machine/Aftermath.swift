@@ -61,8 +61,12 @@ extension SwarmMachine {
         return .value(past.state.reading(of: key.key, agents: past.agents, cursor: cursor))
       }
     }
-    let state = past ?? core
-    switch outcome.result {
+    guard let past else { return answers(about: agent, outcome.result, from: core) }
+    return answers(about: agent, outcome.result, from: past)
+  }
+
+  private func answers(about agent: AgentID?, _ result: Outcome.Result, from state: borrowing SwarmState) -> [Answer] {
+    switch result {
     case .settings:
       return [.status(status(in: state)), .settings(state.settings.settings, revision: state.revision)]
     case .agent(.registered):

@@ -79,7 +79,9 @@ extension SwarmMachine {
     // Results of other hubs' entries are cached too. If such a hub fails, its clients retry here.
     let isKept = item?.readsBack != false && applied.outcome.keyLeftSmall(in: core.state) != nil
     let readsBack = (item?.readsBack ?? isKept) && !applied.outcome.isRepeat
-    let answers = readsBack ? answers(about: entry.command?.agent, applied.outcome) : nil
+    // As an argument, this expression would make the optimizer copy the whole machine.
+    let (agent, outcome) = (entry.command?.agent, applied.outcome)
+    let answers = readsBack ? answers(about: agent, outcome) : nil
     if isKept, let answers { latestWrites.note(answers, to: entry.author, at: revision) }
     return item.map { CommandQueue.Answer(item: $0, aftermath: Aftermath(applied.outcome, answers)) }
   }

@@ -91,9 +91,9 @@ extension JSONRecord {
   /// The record with one more member, which reading assigns to a property. Prefer this to a long positional initializer.
   package func adding<Part>(
     _ part: any WritableKeyPath<Value, Part> & Sendable,
-    _ member: (any KeyPath<Value, Part> & Sendable) -> JSONMember<Value, Part>
+    _ member: (@escaping @Sendable (Value) -> Part) -> JSONMember<Value, Part>
   ) -> JSONRecord {
-    let member = member(part)
+    let member = member { $0[keyPath: part] }
     var record = self
     record.answered += member.answered
     record.asked += member.asked
@@ -105,6 +105,8 @@ extension JSONRecord {
 }
 
 /// One or several fields of a record, and the part of the value that they hold.
+///
+/// Pass the part as a key path literal. The compiler turns it into a function, which is much faster than a `KeyPath`.
 package struct JSONMember<Record: Sendable, Part: Sendable>: Sendable {
   let answered: [JSONSchema.Field]
   let asked: [JSONSchema.Field]
@@ -115,19 +117,19 @@ package struct JSONMember<Record: Sendable, Part: Sendable>: Sendable {
 extension JSONMember {
   /// Always there.
   package static func field(
-    _ name: String, _ part: any KeyPath<Record, Part> & Sendable, _ form: JSONForm<Part>
+    _ name: String, _ part: @escaping @Sendable (Record) -> Part, _ form: JSONForm<Part>
   ) -> JSONMember {
     let described = JSONSchema.Field(name: name, schema: form.schema, isRequired: true)
     let key = UTF8String(name)
     return JSONMember(
       answered: [described], asked: [described],
-      write: { record, fields in fields.add(key, form.write(record[keyPath: part])) },
+      write: { record, fields in fields.add(key, form.write(part(record))) },
       read: { object throws(WireError) in try form.read(try object.required(name), object.place.appending(name)) })
   }
 
   /// Always in an answer; a request may leave it out.
   package static func field(
-    _ name: String, _ part: any KeyPath<Record, Part> & Sendable, _ form: JSONForm<Part>, else usual: Part
+    _ name: String, _ part: @escaping @Sendable (Record) -> Part, _ form: JSONForm<Part>, else usual: Part
   ) -> JSONMember {
     let needed = field(name, part, form)
     return JSONMember(
@@ -137,13 +139,13 @@ extension JSONMember {
 
   /// Left out where there is none.
   package static func optional<Given>(
-    _ name: String, _ part: any KeyPath<Record, Given?> & Sendable, _ form: JSONForm<Given>
+    _ name: String, _ part: @escaping @Sendable (Record) -> Given?, _ form: JSONForm<Given>
   ) -> JSONMember where Part == Given? {
     let described = JSONSchema.Field(name: name, schema: form.schema)
     let key = UTF8String(name)
     return JSONMember(
       answered: [described], asked: [described],
-      write: { record, fields in fields.add(key, record[keyPath: part].map { form.write($0) }) },
+      write: { record, fields in fields.add(key, part(record).map { form.write($0) }) },
       read: { object throws(WireError) in
         guard let value = object.object[name], form.hasNull || !value.isNull else { return nil }
         return try form.read(value, object.place.appending(name))
@@ -151,67 +153,67 @@ extension JSONMember {
   }
 
   /// Left out unless it is true.
-  static func mark(_ name: String, _ part: any KeyPath<Record, Bool> & Sendable) -> JSONMember where Part == Bool {
+  static func mark(_ name: String, _ part: @escaping @Sendable (Record) -> Bool) -> JSONMember where Part == Bool {
     let described = JSONSchema.Field.flag(name)
     let key = UTF8String(name)
     return JSONMember(
       answered: [described], asked: [described],
-      write: { record, fields in if record[keyPath: part] { fields.add(key, true) } },
+      write: { record, fields in if part(record) { fields.add(key, true) } },
       read: { object throws(WireError) in try object.flag(name) })
   }
 
   /// Null where there is none.
   package static func nullable<Given>(
-    _ name: String, _ part: any KeyPath<Record, Given?> & Sendable, _ form: JSONForm<Given>
+    _ name: String, _ part: @escaping @Sendable (Record) -> Given?, _ form: JSONForm<Given>
   ) -> JSONMember where Part == Given? {
     let given = optional(name, part, form)
     let described = JSONSchema.Field(name: name, schema: form.schema).orNull
     let key = UTF8String(name)
     return JSONMember(
       answered: [described.required], asked: [described],
-      write: { record, fields in fields.add(key, record[keyPath: part].map { form.write($0) } ?? .null) },
+      write: { record, fields in fields.add(key, part(record).map { form.write($0) } ?? .null) },
       read: given.read)
   }
 
   /// Left out where it is empty.
   package static func some<Element>(
-    _ name: String, _ part: any KeyPath<Record, [Element]> & Sendable, _ form: JSONForm<Element>
+    _ name: String, _ part: @escaping @Sendable (Record) -> [Element], _ form: JSONForm<Element>
   ) -> JSONMember where Part == [Element] {
     some(name, part, list: .list(form))
   }
 
   package static func some<Element>(
-    _ name: String, _ part: any KeyPath<Record, [Element]> & Sendable, list: JSONForm<[Element]>
+    _ name: String, _ part: @escaping @Sendable (Record) -> [Element], list: JSONForm<[Element]>
   ) -> JSONMember where Part == [Element] {
     let whole = field(name, part, list, else: [])
     return JSONMember(
       answered: whole.asked, asked: whole.asked,
-      write: { record, fields in if !record[keyPath: part].isEmpty { whole.write(record, &fields) } }, read: whole.read)
+      write: { record, fields in if !part(record).isEmpty { whole.write(record, &fields) } }, read: whole.read)
   }
 
   /// `timestamp`, and `logical` where it is not 0 (rule §1.5).
-  static func timestamp(_ part: any KeyPath<Record, Timestamp> & Sendable) -> JSONMember where Part == Timestamp {
+  static func timestamp(_ part: @escaping @Sendable (Record) -> Timestamp) -> JSONMember where Part == Timestamp {
     let fields: [JSONSchema.Field] = [.timestamp, .logical]
     return JSONMember(
-      answered: fields, asked: fields, write: { $1.add($0[keyPath: part]) },
+      answered: fields, asked: fields, write: { $1.add(part($0)) },
       read: { object throws(WireError) in try object.timestamp() })
   }
 
   /// `deleted`, or the `delta` that turns the value before into the value after.
   static func content(
-    _ part: any KeyPath<Record, StateChange.Content> & Sendable
+    _ part: @escaping @Sendable (Record) -> StateChange.Content
   ) -> JSONMember where Part == StateChange.Content {
     let fields = StateChange.Content.answered
     return JSONMember(
-      answered: fields, asked: fields, write: { $1.add($0[keyPath: part]) },
+      answered: fields, asked: fields, write: { $1.add(part($0)) },
       read: { object throws(WireError) in try object.changeContent() })
   }
 
   /// The fields of another record, among those of this one.
-  package static func all(of part: any KeyPath<Record, Part> & Sendable, _ record: JSONRecord<Part>) -> JSONMember {
+  package static func all(of part: @escaping @Sendable (Record) -> Part, _ record: JSONRecord<Part>) -> JSONMember {
     JSONMember(
       answered: record.answered, asked: record.asked,
-      write: { value, fields in record.write(value[keyPath: part], &fields) }, read: record.read)
+      write: { value, fields in record.write(part(value), &fields) }, read: record.read)
   }
 }
 

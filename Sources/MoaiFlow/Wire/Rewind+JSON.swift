@@ -137,13 +137,13 @@ extension RewindReport.Change {
 
   /// Null where the key is absent.
   private static func value(
-    _ name: String, _ part: any KeyPath<RewindReport.Change, StateValue?> & Sendable
+    _ name: String, _ part: @escaping @Sendable (RewindReport.Change) -> StateValue?
   ) -> JSONMember<RewindReport.Change, StateValue?> {
     let given = JSONMember<RewindReport.Change, StateValue?>.nullable(name, part, .anything)
     return JSONMember(
       answered: given.asked, asked: given.asked,
       write: { change, fields in
-        if (change[keyPath: part]?.encodedSize ?? 0) <= valueBytes { given.write(change, &fields) }
+        if (part(change)?.encodedSize ?? 0) <= valueBytes { given.write(change, &fields) }
       },
       read: { object throws(WireError) in
         // Operations change a key that is there, so null is its value.

@@ -8,7 +8,7 @@ package import MoaiFlowWorkspace
 /// A check runs as the user, and agents can edit tasks and shared state. The commands are therefore private files. The
 /// swarm has only their digests, so that a runner without the plan file stops instead of skipping a check.
 package struct TaskChecks: Sendable {
-  private static let form = JSONRecord<StateObject>(.field("digests", \.self, .object)) { $0 }
+  private static let form = JSONRecord<StateObject>(.field("digests", { @Sendable in $0 }, .object)) { $0 }
 
   private let folder: String
 
