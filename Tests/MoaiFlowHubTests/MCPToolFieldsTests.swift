@@ -17,7 +17,7 @@ import Testing
     "state_sync": ["all", "quorum", "strategy"], "memory_store": ["persistent"],
     "propose": ["f", "fallback", "participation", "task"],
     "vote": ["signature"], "send_message": ["reply_within_ms", "routed"], "read_inbox": ["reply_to"],
-    "task_claim": ["separate_files", "capability", "steps"], "reserve": ["scope"],
+    "task_claim": ["separate_files", "capability", "steps", "brief"], "reserve": ["scope"],
     "task_complete": ["ask", "checks", "tasks"], "task_fail": ["detail"], "task_release": ["after_ms"],
     "task_requeue": ["forget"],
   ]

@@ -80,13 +80,13 @@ extension SwarmMachine {
 
 extension Swarm {
   /// Why a claim found nothing.
-  package func outlook(for agent: AgentID, separatingFiles: Bool, capability: String?, declaringSteps: Bool)
-    -> TaskOutlook
-  {
+  package func outlook(
+    for agent: AgentID, separatingFiles: Bool, capability: String?, declaringSteps: Bool, isBrief: Bool
+  ) -> TaskOutlook {
     step {
       $0.outlook(
         for: agent, separatingFiles: separatingFiles, selecting: capability.map { UTF8String($0) },
-        declaringSteps: declaringSteps, sampleSize: TaskOutlook.claimSampleSize)
+        declaringSteps: declaringSteps, sampleSize: isBrief ? TaskOutlook.briefSampleSize : TaskOutlook.claimSampleSize)
     }
   }
 }

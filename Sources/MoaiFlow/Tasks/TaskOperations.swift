@@ -29,7 +29,7 @@ extension SwarmOperation {
         count, leaseMilliseconds: lease, separatingFiles: separatingFiles, capability: capability,
         declaringSteps: declaringSteps, as: agent, via: via, id: id)
     } request: {
-      var fields = WireFields(["count": .int(Int64(count)), "lease_ms": .int(lease)])
+      var fields = WireFields(["brief": true, "count": .int(Int64(count)), "lease_ms": .int(lease)])
       if separatingFiles { fields.add("separate_files", true) }
       if declaringSteps { fields.add("steps", true) }
       fields.add("capability", capability.map { StateValue($0) })

@@ -69,8 +69,10 @@ public struct TaskOutlook: Sendable, Hashable {
   static let holdingLimit = 10
   /// The most tasks, or kinds of ready tasks, whose reasons are counted.
   static let looks = 1_000
-  /// An empty claim examines fewer tasks, so that a large backlog does not slow down idle workers.
+  /// An empty claim examines fewer tasks, so that a large backlog does not slow down idle agents.
   static let claimSampleSize = 100
+  /// The libraries' claims show no explanation. They need only the fields that do not depend on the sample.
+  static let briefSampleSize = 1
 }
 
 extension TaskOutlook: CustomStringConvertible {

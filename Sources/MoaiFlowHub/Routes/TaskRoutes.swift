@@ -114,7 +114,7 @@ extension Route {
       .post, "\(tasks)/claim", "Claim tasks under a lease; can wait if none is ready", needs: .write,
       takes: [
         .number("count"), .number("lease_ms"), .number("wait_ms"), .flag("separate_files"), .text("capability"),
-        .flag("steps"), .author,
+        .flag("steps"), .flag("brief"), .author,
       ],
       answers: [.list("tasks", Lease.form.answered).required, .record("outlook", TaskOutlook.form.answered)]
     ) {
@@ -128,7 +128,7 @@ extension Route {
       let id = try request.commandID(of: author.agent)
       let capability = try body.optional("capability").map { _ in try body.text("capability").string }
       let separatesFiles = try body.flag("separate_files") || capability != nil
-      let steps = try body.flag("steps")
+      let (steps, isBrief) = (try body.flag("steps"), try body.flag("brief"))
       let leases = try await request.waiting(upTo: .milliseconds(wait), in: swarm.name, of: hub) {
         try await swarm.run(
           .claim(
@@ -137,7 +137,8 @@ extension Route {
       }
       guard leases.isEmpty else { return .json(["tasks": .array(leases.map(\.json))]) }
       let outlook = await swarm.outlook(
-        for: author.agent, separatingFiles: separatesFiles, capability: capability, declaringSteps: steps)
+        for: author.agent, separatingFiles: separatesFiles, capability: capability, declaringSteps: steps,
+        isBrief: isBrief)
       return .json(["tasks": [], "outlook": outlook.json])
     },
     Route(

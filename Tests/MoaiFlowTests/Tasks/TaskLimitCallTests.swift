@@ -40,9 +40,12 @@ import Testing
     for number in 0..<240 { try await tasks.add(payload: number, limits: ["customer/\(number % 120)"]) }
     #expect(try await tasks.claim(240).count == 120)
 
-    let brief = await swarm.outlook(for: .operator, separatingFiles: false, capability: nil, declaringSteps: true)
-    #expect(brief.limited == 120 && brief.reasons == [.limit: 100] && brief.holdings.count == 10)
-    #expect(brief.description.hasPrefix("at least 100 tasks wait for a named limit"))
+    for (isBrief, examined, holdings) in [(false, 100, 10), (true, 1, 1)] {
+      let outlook = await swarm.outlook(
+        for: .operator, separatingFiles: false, capability: nil, declaringSteps: true, isBrief: isBrief)
+      #expect(outlook.limited == 120 && outlook.reasons == [.limit: examined] && outlook.holdings.count == holdings)
+      #expect(outlook.description.hasPrefix("at least \(examined) task"))
+    }
     #expect(try await tasks.outlook().reasons == [.limit: 120])
   }
 

@@ -22,7 +22,7 @@ export interface ClaimedTask<Payload = Json> extends Omit<TaskClaim, "payload"> 
   payload: Payload;
 }
 
-export type ClaimOptions = Fields<"POST ~/tasks/claim", "steps">;
+export type ClaimOptions = Fields<"POST ~/tasks/claim", "steps"|"brief">;
 export type TakeOptions = Fields<"POST ~/tasks/{task}/claim">;
 export type CompletionOutcome = TaskCompletion|HubError;
 export type FailOptions = Fields<"POST ~/tasks/{task}/fail", "token"|"reason">;
@@ -148,7 +148,7 @@ export class Tasks extends TaskReader {
   async claimWithOutlook<Payload>(options: Fields<"POST ~/tasks/claim">):
       Promise<{tasks: Array<ClaimedTask<Payload>>, awaitsOwnFiles: boolean, awaitsLimits: boolean}> {
     const [call, fields] = split(options);
-    const parts = (waitMs?: number) => ({body: {...fields, waitMs, agentId: this.agentId}});
+    const parts = (waitMs?: number) => ({body: {...fields, brief: true, waitMs, agentId: this.agentId}});
     const giveBack = ({tasks}: {tasks: TaskClaim[]}) => this.giveBack(tasks);
     const ask = (waitMs?: number) => this.api.acquire("POST ~/tasks/claim", parts, {...call, waitMs}, giveBack);
     const {tasks, outlook} = await this.api.poll(options, ask, claimed => claimed.tasks.length > 0);

@@ -15,7 +15,7 @@ extension SwarmOperation where Value == [Lease] {
         let leases = try await runLocally(swarm)
         guard leases.isEmpty else { return WorkerClaim(leases: leases, awaitsLimits: false) }
         let outlook = await swarm.outlook(
-          for: agent, separatingFiles: true, capability: capability, declaringSteps: true)
+          for: agent, separatingFiles: true, capability: capability, declaringSteps: true, isBrief: true)
         return WorkerClaim(leases: [], awaitsLimits: outlook.limited > 0)
       }, request: request,
       decode: { fields in

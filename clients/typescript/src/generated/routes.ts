@@ -855,6 +855,7 @@ export interface Routes {
   "POST ~/tasks/claim": {
     body: {
       agentId?: string;
+      brief?: boolean;
       capability?: string;
       count?: number;
       leaseMs?: number;

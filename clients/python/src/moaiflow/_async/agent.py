@@ -40,7 +40,6 @@ class _AsyncAgent:
         idempotency key returns that grant.
         """
         key = waits.latest_key = _idempotency_key((waits.latest_key or id) if waits.is_repetition else id)
-        # Only a request without `wait_ms` takes the hub's fast path.
         waiting = fields | {"wait_ms": wait_ms} if wait_ms else fields
         try:
             return await self._post(path, waiting, key, has=has, wait_ms=wait_ms, waits=waits)

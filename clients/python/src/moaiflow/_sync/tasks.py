@@ -314,6 +314,7 @@ class _Tasks(_Agent):
     def _claim_once(self, fields: dict[str, JSON], wait_ms: int, waits: _Waits, id: str | None) -> _Claimed:
         """Sends one claim. Its retries share an idempotency key, so they get the leases of a lost response."""
         requested_at = _clocks()
+        fields = fields | {"brief": True}
         response = self._post_and_wait("/tasks/claim", fields, id, wait_ms=wait_ms, waits=waits, has="tasks")
         return _Claimed([Lease._from_json(task, requested_at) for task in response["tasks"]], response.get("outlook"))
 
