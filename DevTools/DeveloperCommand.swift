@@ -7,7 +7,7 @@ import MoaiFlow
 struct DeveloperCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "moai-flow-dev", abstract: "Measure MoaiFlow, and kill it while it writes.", version: Release.version,
-    subcommands: [Bench.self, HelloCommand.self, Crash.self, ChildWriter.self, ChildCheck.self])
+    subcommands: [Bench.self, Crash.self, ChildWriter.self, ChildCheck.self])
 
   /// The program that is measured, which the same build has put beside this one.
   static let product = executable.deletingLastPathComponent().appendingPathComponent("moai-flow")

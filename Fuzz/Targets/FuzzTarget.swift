@@ -43,7 +43,7 @@ package var fuzzTargets: [any FuzzTarget.Type] {
     ExportTarget.self, TextTarget.self, AnswerTarget.self,
     SavedTextTarget.self,
     MessageTarget.self, SetupTarget.self, ClusterTarget.self, HookTarget.self, PatternTarget.self,
-    HTTPTarget.self, RunnerTarget.self, PlanTarget.self, DialogueTarget.self, SandboxTarget.self,
+    RunnerTarget.self, PlanTarget.self, DialogueTarget.self, SandboxTarget.self,
     MergeTarget.self, OutlineTarget.self, PatchTarget.self, CopyTarget.self, SchemaTarget.self,
     CollectionTarget.self,
   ]

@@ -1,6 +1,4 @@
 import Foundation
-import Hummingbird
-import HummingbirdCore
 public import Logging
 public import MoaiFlow
 import NIOCore
@@ -53,8 +51,10 @@ public struct Hub: Sendable {
 
   /// - Parameter signals: a process that has waited for one does not end by it any more, so tests wait for none.
   func run(endedBy signals: [UnixSignal], whenListening: @escaping @Sendable (Int) async -> Void) async throws {
+    // Services stop in reverse order, so deadlines still fire while the last requests finish.
     var group = ServiceGroupConfiguration(
-      services: [application(whenListening: whenListening)], gracefulShutdownSignals: signals, logger: logger)
+      services: [HubMaintenance(context: context), HTTPServer(hub: context, whenListening: whenListening)],
+      gracefulShutdownSignals: signals, logger: logger)
     group.maximumGracefulShutdownDuration = configuration.shutdownLimit
     let services = ServiceGroup(configuration: group)
     // In a task that nobody cancels: what is under way would be cut off, and checkpoints not saved.
@@ -90,30 +90,7 @@ public struct Hub: Sendable {
     context.streams.endAll()
     context.waits.endAll()
     await context.swarms.close()
-    context.fastPathWorkers.shutdown()
     try outcome.get()
-  }
-
-  private func application(whenListening: @escaping @Sendable (Int) async -> Void) -> some Service {
-    var channel = HTTP1Channel.Configuration(additionalChannelHandlers: channelHandlers())
-    channel.httpDecoder = .init(
-      maxHeaderFieldSize: configuration.headerBytes, maxHeaderListSize: configuration.headerBytes,
-      maxHeaderFieldCount: configuration.headers)
-    var application = Application(
-      responder: HubRouter(hub: context),
-      server: .http1(configuration: channel),
-      configuration: ApplicationConfiguration(
-        address: .hostname(configuration.host, port: configuration.port), serverName: Hub.serverName),
-      onServerRunning: { [context] channel in
-        // This fails only if the channel has closed.
-        try? await AcceptLimiter.install(on: channel)
-        let port = channel.localAddress?.port ?? 0
-        context.noteListening(on: port)
-        await whenListening(port)
-      },
-      logger: logger)
-    application.addServices(HubMaintenance(context: context))
-    return application
   }
 }
 
@@ -140,21 +117,6 @@ extension Hub {
 }
 
 extension Hub {
-  /// What stands between the connection's bytes and the router.
-  private func channelHandlers() -> [any RemovableChannelHandler] {
-    let idleTimeout = TimeAmount.milliseconds(configuration.idleTimeout.milliseconds)
-    let fastPath = configuration.hasShortWay && !configuration.traces ? context : nil
-    // A hub that needs tokens does so until it stops, and never asks for a connection's account.
-    let peer: [any RemovableChannelHandler] = context.access.isOpen ? [LocalPeerHandler(context.peers)] : []
-    return peer + [
-      IdleTimeoutHandler(idleTimeout: idleTimeout, fastPath: fastPath), ClientDisconnectHandler(), ContinueHandler(),
-      ResponseCoalescer(),
-      SendMonitor(stallLimit: idleTimeout, memory: context.swarms.memory, streams: context.streams.backlog),
-      ParserErrorHandler(),
-      BodyTimeoutHandler(limit: idleTimeout, discardedBytes: configuration.discardedBytes),
-    ]
-  }
-
   private static func reason(_ code: CInt) -> String {
     code == EADDRINUSE
       ? "the port is in use; choose another port, or 0 for a free one" : String(cString: strerror(code))

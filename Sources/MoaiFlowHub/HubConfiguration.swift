@@ -71,8 +71,6 @@ public struct HubConfiguration: Sendable {
   /// Whether each request is a span of swift-distributed-tracing. Costs a request some microseconds even where the process
   /// has no tracer.
   public var traces = false
-  /// Whether short requests go past the router, which takes about a quarter of the time of one. Requests that are traced never do.
-  package var hasShortWay = true
   /// Requests a second that a token may make whose own rate was not given, on average over a second. A busy agent makes tens;
   /// raising it lets one that runs wild take more from the others.
   public var requestsPerSecond = 1_000

@@ -12,7 +12,6 @@ final class HubContext: Sendable {
   let id = CommandID.random().description
   private let port = Atomic(0)
   let access: AccessControl
-  let peers = LocalPeers()
   let swarms: HubSwarms
   /// Nil: no other hub serves these swarms.
   let sharedTokens: SharedTokens?
@@ -28,7 +27,6 @@ final class HubContext: Sendable {
   let requests = OpenRequests()
   let meters = RequestMeters()
   let date = HTTPDateCache()
-  let fastPathWorkers = FastPathWorkers()
   let mcpSessions: MCPSessions
   let catchUpHandles = CatchUpHandles()
   let knownVersions = KnownVersions()

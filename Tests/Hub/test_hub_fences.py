@@ -92,12 +92,10 @@ WRITES: list[tuple[str, str, dict[str, Any]]] = [
 ]
 
 
-# The fast path leaves a request with `Expect` to the router.
-@pytest.mark.parametrize("extra", [{}, {"Expect": "100-continue"}], ids=["fast path", "router"])
-def test_the_lease_header_fences_every_write(swarm: Swarm, extra: dict[str, str]) -> None:
+def test_the_lease_header_fences_every_write(swarm: Swarm) -> None:
     swarm.unassign()
     for method, path, fields in WRITES:
-        status, problem = swarm.send(method, path, {"Moai-Lease": swarm.token, **extra}, **fields)
+        status, problem = swarm.send(method, path, {"Moai-Lease": swarm.token}, **fields)
         assert (status, problem.get("code"), problem.get("task_id")) == (409, "lease_lost", swarm.task), (path, problem)
     assert (swarm.value("draft"), swarm.value("plain")) == ({"text": ""}, None)
 

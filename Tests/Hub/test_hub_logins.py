@@ -123,7 +123,6 @@ def test_a_token_acts_only_as_its_agents_and_sees_only_its_swarm(hub, issuer):
     kim, host = issuer.sign(), issuer.sign(role="host", covers="bot-*")
     for token, agent, status in [(kim, "kim", 200), (kim, "ann", 403), (host, "bot-1", 200), (host, "ann", 403)]:
         body = {"agent_id": agent, "edits": [{"op": "increment", "path": "/n", "by": 1}]}
-        # With an Expect header, the request leaves the fast path.
         for headers in ({}, {"Expect": "100-continue"}):
             assert call(hub, token, "POST", f"{ACME}/state/plan/merge", body, **headers).status == status
     assert json.loads(call(hub, kim, path="/v1/swarms").text)["swarms"] == [{"swarm": "acme"}]

@@ -56,7 +56,6 @@ def ask(line, method, path, body=None, **headers):
 
 
 @needs_root
-# With an Expect header, a request leaves the fast path.
 @pytest.mark.parametrize("headers", [{}, {"Expect": "100-continue"}, {"Authorization": "Bearer anything"}])
 def test_another_account_reaches_only_the_public_routes(hub, headers):
     run("state", "set", "note", "salary list", "--data", hub.data)

@@ -64,10 +64,8 @@ struct AllowedOriginTests {
     try moai("serve", "--port", "0", "--allow-origin", "*").expectFailure(2, "name each origin")
   }
 
-  @Test("an allowed origin can read responses and errors on the fast path and the router", arguments: ["on", "off"])
-  func responses(fastPath: String) throws {
-    var moai = moai
-    moai.environment["MOAI_FLOW_SHORT_WAY"] = fastPath
+  @Test("an allowed origin can read responses and errors")
+  func responses() throws {
     let hub = try HubProcess(moai, ["--allow-origin", "https://app.example", "--allow-origin", page + "/"])
     let origin = ["Origin": page]
     expectReadable(try hub("PUT", "state/k", #"{"agent_id": "ann", "value": 1}"#, headers: origin), status: 201)

@@ -1,7 +1,9 @@
+import InMemoryTracing
 import Logging
 import MoaiFlow
 import MoaiFlowTesting
 import Testing
+import Tracing
 
 @testable import MoaiFlowHub
 @testable import ProcessTestSupport
@@ -65,7 +67,7 @@ struct EmbeddedHubTests {
     try await task.value
   }
 
-  @Test("a small limit on bodies also applies on the fast path")
+  @Test("a small limit on bodies applies to a body that arrives with its head")
   func bodyLimit() async throws {
     var configuration = HubConfiguration()
     (configuration.port, configuration.bodyBytes) = (0, 100)
@@ -77,6 +79,24 @@ struct EmbeddedHubTests {
       try address("PUT", "state/k", #"{"agent_id": "a", "value": "\#(String(repeating: "x", count: count))"}"#).status
     }
     #expect(try [put(1), put(200)] == [201, 413])
+    task.cancel()
+    try await task.value
+  }
+
+  @Test("with traces, each request is a span that is named after its route")
+  func traces() async throws {
+    var configuration = HubConfiguration()
+    (configuration.port, configuration.traces) = (0, true)
+    let hub = try Hub(store: store, configuration: configuration, logger: Logger(label: "test"))
+    let tracer = InMemoryTracer()
+    let (ports, listening) = AsyncStream.makeStream(of: Int.self)
+    let task = withTracer(tracer) { Task { try await hub.run(endedBy: []) { listening.yield($0) } } }
+    let address = ProcessTestSupport.HubAddress(port: try #require(await ports.first { _ in true }))
+    try address("PUT", "state/k", #"{"agent_id": "a", "value": 1}"#)
+    try address("GET", "/none")
+    let spans = tracer.finishedSpans
+    #expect(spans.map(\.operationName) == ["/v1/swarms/{swarm}/state/{state_key}", "HTTP GET route not found"])
+    #expect(spans.map { $0.attributes.get("http.response.status_code") } == [.int64(201), .int64(404)])
     task.cancel()
     try await task.value
   }

@@ -41,7 +41,7 @@ struct HubWaitTests {
     ("tasks/claim", #"{"wait_ms": 60000}"#), ("agents/w/inbox/receive", #"{"wait_ms": 60000}"#),
   ]
 
-  /// The same with an escape in the field's name, which must not slip onto the fast path.
+  /// The same with an escape in the field's name.
   private static let escaped = waits.map { ($0.0, #"{"\u0077ait_ms": 60000}"#) }
 
   /// The same by the tools for language models.

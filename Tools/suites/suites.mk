@@ -21,7 +21,6 @@ other.docs := picture
 python.frameworks := Tests/Frameworks
 swift.hub := MoaiFlowHubTests
 python.hub := Tests/Hub
-other.hub := hub-router
 python.mcp := Tests/MCP
 other.mcp := mcp-faults
 python.python := clients/python/tests
@@ -87,7 +86,7 @@ test-tools:
 	@Tools/coding-agents.sh
 	@Tools/acp-agent.sh
 
-.PHONY: swift-pure swift-process swift-real-time swift-thorough hub-router $(SWIFT_SUITES)
+.PHONY: swift-pure swift-process swift-real-time swift-thorough $(SWIFT_SUITES)
 # $(call targets,OPTION,TARGETS): the arguments that select or skip whole Swift targets.
 targets = $(patsubst %,$1 '^%\.',$2)
 # The manual's examples use the system's clock and the default timeouts, as a reader's program does.
@@ -108,10 +107,6 @@ swift-thorough: build test-tools
 
 $(SWIFT_SUITES): swift-%: build test-tools
 	MOAI_FLOW_THOROUGH=1 Tools/swift-tests $(call targets,--filter,$(swift.$*))
-
-# All other tests use the HTTP fast path.
-hub-router: build
-	MOAI_FLOW_SHORT_WAY=off Tools/swift-tests --filter 'HubProtocol|HubRefusal|HubState'
 
 # The numbers of pytest processes. The tests often wait, so these can exceed the number of cores.
 WORKERS ?= 4

@@ -3,7 +3,7 @@ import MoaiFlow
 import MoaiFlowClient
 import Synchronization
 
-/// The server table of the targets: a hub over loopback, beside a plain Hummingbird server in the same run.
+/// The server table of the targets: a hub over loopback.
 struct HubBench {
   private static let seconds = BenchSize.seconds(3)
   private static let watchers = BenchSize.of(10_000)
@@ -12,18 +12,11 @@ struct HubBench {
 
   func run() async throws -> [BenchRow] {
     try raiseFileLimit()
-    return try await hello() + (try await traffic()) + (try await watchers()) + (try await fullSync())
+    return try await traffic() + (try await watchers()) + (try await fullSync())
       + (try await growth())
   }
 
   // MARK: Requests
-
-  private func hello() async throws -> [BenchRow] {
-    let server = try BenchServer(DeveloperCommand.executable, ["bench-hello"])
-    let request = LoadConnection.request("GET", "/hello")
-    let outcome = try Load(port: server.port, clients: 64, seconds: Self.seconds) { _, _ in request }.run()
-    return [BenchRow("hub", "a plain Hummingbird hello, 64 clients", "requests/s", outcome.perSecond)]
-  }
 
   private func traffic() async throws -> [BenchRow] {
     try await BenchFolder.withFolder { folder in
@@ -33,7 +26,7 @@ struct HubBench {
       let many = try Load(port: hub.port, clients: 64, seconds: Self.seconds, request: HubBench.write).run()
       rows.append(
         BenchRow(
-          "hub", "durable writes of 100 bytes, 64 clients", "writes/s", many.perSecond, target: "≥ 0.6 × hello"))
+          "hub", "durable writes of 100 bytes, 64 clients", "writes/s", many.perSecond))
       rows.append(BenchRow("hub", "  p99", "ms", many.latencies.percentile(99) * 1e3))
       let one = try Load(port: hub.port, clients: 1, seconds: Self.seconds, request: HubBench.write).run()
       rows.append(BenchRow("hub", "  1 client, p50", "µs", one.latencies.median * 1e6, target: "≤ 300"))
@@ -51,7 +44,7 @@ struct HubBench {
       let read = LoadConnection.request("GET", Self.state + "/c1-0")
       let reads = try Load(port: hub.port, clients: 64, seconds: Self.seconds) { _, _ in read }.run()
       rows.append(
-        BenchRow("hub", "reads of one key, 64 clients", "reads/s", reads.perSecond, target: "≥ 0.85 × hello"))
+        BenchRow("hub", "reads of one key, 64 clients", "reads/s", reads.perSecond))
       return rows
     }
   }

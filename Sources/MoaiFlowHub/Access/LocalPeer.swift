@@ -1,6 +1,5 @@
 import CMoaiSystem
 import NIOCore
-import Synchronization
 
 /// The account that has the other end of a connection. A hub without tokens serves only its own account.
 enum LocalPeer: Sendable {
@@ -56,34 +55,6 @@ extension SocketAddress {
       [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff] + withUnsafeBytes(of: socket.address) { [UInt8]($0[4..<8]) }
     case .v6(let socket): withUnsafeBytes(of: socket.address) { [UInt8]($0[8..<24]) }
     case .unixDomainSocket: nil
-    }
-  }
-}
-
-/// The peer of each open connection, for the requests of both the router and the fast path.
-final class LocalPeers: Sendable {
-  fileprivate let peers = Mutex<[ObjectIdentifier: LocalPeer]>([:])
-
-  subscript(channel: any Channel) -> LocalPeer { peers.withLock { $0[ObjectIdentifier(channel)] } ?? .unknown }
-}
-
-/// Looks up a connection's peer once, before any byte is read.
-final class LocalPeerHandler: ChannelInboundHandler, RemovableChannelHandler {
-  typealias InboundIn = NIOAny
-
-  private let registry: LocalPeers
-
-  init(_ registry: LocalPeers) {
-    self.registry = registry
-  }
-
-  func handlerAdded(context: ChannelHandlerContext) {
-    let peer = LocalPeer(local: context.localAddress, remote: context.remoteAddress)
-    let id = ObjectIdentifier(context.channel)
-    registry.peers.withLock { $0[id] = peer }
-    // The callback keeps the channel alive, so that no later connection has the same identifier.
-    context.channel.closeFuture.whenComplete { [registry, channel = context.channel] _ in
-      registry.peers.withLock { $0[ObjectIdentifier(channel)] = nil }
     }
   }
 }

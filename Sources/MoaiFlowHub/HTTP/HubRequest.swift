@@ -18,7 +18,7 @@ final class HubRequest: Sendable {
   let body: ByteBuffer
   /// The fields that the body may have.
   let fields: Set<UTF8String>
-  let channel: any Channel
+  let client: ClientConnection
   /// The path's swarm, if its name has already been parsed.
   private let parsedSwarm: SwarmName?
   /// The envelope of an MCP message whose body was too long.
@@ -30,7 +30,7 @@ final class HubRequest: Sendable {
 
   init(
     method: HTTPRequest.Method, path: String, segments: PathParameters, query: QueryItems, headers: HTTPFields,
-    caller: Caller, body: ByteBuffer, fields: Set<UTF8String>, channel: any Channel, parsedSwarm: SwarmName? = nil,
+    caller: Caller, body: ByteBuffer, fields: Set<UTF8String>, client: ClientConnection, parsedSwarm: SwarmName? = nil,
     tooLong: MCPMessage? = nil, derivedFrom: UInt64? = nil, isToolCall: Bool = false
   ) {
     self.method = method
@@ -41,7 +41,7 @@ final class HubRequest: Sendable {
     self.caller = caller
     self.body = body
     self.fields = fields
-    self.channel = channel
+    self.client = client
     self.parsedSwarm = parsedSwarm
     self.tooLong = tooLong
     self.derivedFrom = derivedFrom
@@ -145,11 +145,13 @@ final class HubRequest: Sendable {
 
   /// `Idempotency-Key` is a structured-field string (RFC 9651, section 3.3.3), such as `"k1"`. The quotes are optional.
   func idempotencyKey() throws(Problem) -> String? {
-    guard var key = headers[.idempotencyKey] else { return nil }
-    let lines = Set(headers[values: .idempotencyKey])
-    guard lines.count == 1 else { throw .invalid("/Idempotency-Key", "must have one value, not \(lines.count)") }
-    if let line = lines.first, line.first == "\"" {
-      guard let text = HubRequest.unquoted(line) else {
+    let lines = headers[values: .idempotencyKey]
+    guard var key = lines.first else { return nil }
+    guard lines.allSatisfy({ $0 == key }) else {
+      throw .invalid("/Idempotency-Key", "must have one value, not \(Set(lines).count)")
+    }
+    if key.utf8.first == UInt8(ascii: "\"") {
+      guard let text = HubRequest.unquoted(key) else {
         throw .invalid("/Idempotency-Key", "begins with a quote, so it must be a quoted string")
       }
       key = text
@@ -179,13 +181,13 @@ final class HubRequest: Sendable {
   /// Derives the command ID from `Idempotency-Key`. Keys are scoped to the agent.
   func commandID(of agent: AgentID) throws(Problem) -> CommandID? {
     guard let key = try idempotencyKey() else { return nil }
+    var text = "\(agent.name.string)\0\(key)"
     var hash = SHA256()
-    hash.update(data: Array(agent.name.string.utf8))
-    hash.update(data: [0])
-    hash.update(data: Array(key.utf8))
-    let digest = Array(hash.finalize())
-    func word(_ from: Int) -> UInt64 { digest[from..<from + 8].reduce(0) { $0 << 8 | UInt64($1) } }
-    return CommandID(high: word(0), low: word(8))
+    text.withUTF8 { hash.update(bufferPointer: UnsafeRawBufferPointer($0)) }
+    return hash.finalize().withUnsafeBytes { digest in
+      func word(_ offset: Int) -> UInt64 { digest.loadUnaligned(fromByteOffset: offset, as: UInt64.self).bigEndian }
+      return CommandID(high: word(0), low: word(8))
+    }
   }
 
   /// The method and path. The same key with another method or path is a different request.
@@ -265,7 +267,7 @@ extension HTTPField.Name {
   /// Tells nginx and other proxies not to buffer the response.
   static let accelBuffering = HTTPField.Name.known("X-Accel-Buffering")
 
-  private static func known(_ name: String) -> HTTPField.Name {
+  static func known(_ name: String) -> HTTPField.Name {
     guard let field = HTTPField.Name(name) else { preconditionFailure("\(name) is a field name") }
     return field
   }

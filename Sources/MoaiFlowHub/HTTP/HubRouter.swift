@@ -1,69 +1,91 @@
 import HTTPTypes
-import Hummingbird
 import MoaiFlow
 import NIOCore
 
-/// Serves the requests that SwiftNIO has parsed, which is all that the ``FastPathHandler`` passes on.
+/// Serves a request: finds its route, checks its caller, reads its body and sends the response.
 ///
 /// Every GET route also serves HEAD. Every known path responds to OPTIONS, and with 405 to other methods. Every failure
 /// becomes a problem document.
-struct HubRouter: HTTPResponder {
-  let hub: HubContext
+struct HubRouter {
+  private typealias Match = (resource: RouteTable.Resource, parameters: PathParameters)
 
-  /// Each request gets its own task. A task keeps the memory of its deepest call, and the connection's task may go on
-  /// to write a stream for hours.
-  func respond(to request: Request, context: HubRequestContext) async throws -> Response {
-    let task = Task {
-      guard hub.configuration.traces else { return try await measure(request, context) }
-      return try await TracingMiddleware().handle(request, context: context, next: measure)
-    }
-    return try await withTaskCancellationHandler {
-      try await task.value
-    } onCancel: {
-      task.cancel()
+  let hub: HubContext
+  let workers: RequestWorkers
+
+  func serve(_ exchange: Exchange) async {
+    var exchange = exchange
+    let head = exchange.head
+    let method = RequestMeters.label(of: head.method)
+    let measurement = RequestMeasurement(under: hub.meters.active(method))
+    let entry = RequestLogEntry(of: head.headers, orElse: hub.newRequestID(), hub.logger)
+    let match = RouteTable.hub.match(head.path)
+    let template = match?.resource.template
+    let span = hub.configuration.traces ? RequestSpan(head, route: template) : nil
+    let response =
+      if let span { await span.record { await respond(to: &exchange, match) } } else {
+        await respond(to: &exchange, match)
+      }
+    entry.end(head.method, template ?? "none", response.status)
+    measurement.answered(hub.meters.of(template ?? "Unknown", method, response.status))
+    send(response, in: exchange, requestID: entry.id) {
+      measurement.end()
+      span?.end()
     }
   }
 
-  private func measure(_ request: Request, _ context: HubRequestContext) async throws -> Response {
-    var response: Response = try await RequestMetrics(meters: hub.meters).handle(request, context: context) {
-      request, context in
-      try await RequestLog(logger: hub.logger).handle(request, context: context) { request, context in
-        var parts = request.body.makeAsyncIterator()
-        do { return try await route(request, &parts, context) } catch is CancellationError {
-          throw CancellationError()
-        } catch let error as any HTTPResponseError {
-          return Problem(error.status, "refused", "the request was not understood").response
-        } catch {
-          let problem = hub.problem(for: error, at: request.uri.path)
-          if !problem.closesConnection, request.headers[.connection]?.lowercased() == "close" { await drain(&parts) }
-          return problem.response
-        }
+  /// - Parameter willEnd: called before the client can see the end of the response.
+  @inline(never)  // Keeps the caller's async frame small.
+  private func send(
+    _ response: HubResponse, in exchange: Exchange, requestID: String, willEnd: @escaping @Sendable () -> Void
+  ) {
+    var response = response
+    var stream: (body: ResponseBody, isEventStream: Bool)?
+    switch response.body {
+    case .stream(let body):
+      stream = (body, true)
+      response.headers[.cacheControl] = "no-store"
+      response.headers[.vary] = "Accept"
+      response.headers[.accelBuffering] = "no"
+    case .file(let body, _): stream = (body, false)
+    case .json, .text, .none: break
+    }
+    CORSPolicy(hub.configuration).addHeaders(to: &response.headers, for: exchange.head.headers)
+    let framing = exchange.head.framing
+    let bytes = framing.encode(response, requestID: requestID, date: hub.date.text(at: hub.now()))
+    if let stream, !framing.omitsBody {
+      return workers.startTask {
+        await exchange.stream(stream.body, after: bytes, isEventStream: stream.isEventStream, willEnd: willEnd)
       }
     }
-    CORSPolicy(hub.configuration).addHeaders(to: &response.headers, for: request.headers)
-    return response
+    response.memory?.didEncode(bytes)
+    exchange.send(bytes, closing: response.closesConnection, willSend: willEnd)
+    response.memory?.didWrite()
   }
 
-  /// Discards the rest of a refused request's body.
-  ///
-  /// Nothing is read after the response to `Connection: close`, and most clients hang if they cannot finish sending.
-  private func drain(_ parts: inout RequestBody.AsyncIterator) async {
+  private func respond(to exchange: inout Exchange, _ match: Match?) async -> HubResponse {
+    do { return try await route(&exchange, match) } catch is CancellationError {
+      return HubResponse(Problem(SwarmError.closed))
+    } catch {
+      let response = HubResponse(hub.problem(for: error, at: exchange.head.path))
+      if exchange.head.framing.isLast, !response.closesConnection { await discardBody(of: &exchange) }
+      return response
+    }
+  }
+
+  /// Reads the rest of a refused body, so that a response with `Connection: close` does not interrupt the upload.
+  private func discardBody(of exchange: inout Exchange) async {
     var count = 0
-    while count <= hub.configuration.discardedBytes, let part = try? await parts.next() { count += part.readableBytes }
+    while count <= hub.configuration.discardedBytes, let part = try? await exchange.readBody() {
+      count += part.readableBytes
+    }
   }
 
-  private func route(_ request: Request, _ parts: inout RequestBody.AsyncIterator, _ context: HubRequestContext)
-    async throws -> Response
-  {
-    let head = RequestHead(
-      method: request.method, path: request.uri.path, query: request.uri.query, headers: request.headers,
-      authority: request.head.authority, channel: context.channel)
-    let match = RouteTable.hub.match(head.path)
-    context.coreContext.endpointPath.value = match?.resource.template
+  private func route(_ exchange: inout Exchange, _ match: Match?) async throws -> HubResponse {
+    let head = exchange.head
     // A preflight request succeeds on any path, so that the page can read the error of the request that follows.
     if let headers = CORSPolicy(hub.configuration).preflightHeaders(for: head) {
       try hub.checkOrigin(of: head)
-      return Response(status: .noContent, headers: headers)
+      return HubResponse(status: .noContent, headers: headers, body: .none)
     }
     try hub.admit(head)
     guard let (resource, parameters) = match else {
@@ -87,23 +109,22 @@ struct HubRouter: HTTPResponder {
     defer { share.release() }
     let (body, tooLong) =
       isMCP
-      ? try await MCPMessage.collect(&parts, hub.configuration, &share)
-      : (try await collect(&parts, limit: limit, &share), nil)
+      ? try await MCPMessage.collect(from: &exchange, hub.configuration, &share)
+      : (try await collect(from: &exchange, limit: limit, &share), nil)
     // A client can delay its body until its token has been revoked.
     if caller.token != nil, case .ends = hub.access.streamAccess(caller, now: hub.now()) {
       throw Problem.unauthorized("the token was revoked or expired while the request was being sent")
     }
-    let response = try await hub.serve(head, of: caller, by: route, parameters, body, tooLong: tooLong).response
-    return head.method == .head ? response.withoutContent : response
+    return try await hub.serve(head, of: caller, by: route, parameters, body, tooLong: tooLong)
   }
 
   /// Reads the whole body. An oversized body is drained up to a limit, so that the client receives the error response.
-  private func collect(_ parts: inout RequestBody.AsyncIterator, limit: Int, _ share: inout BodyBudget.Share)
+  private func collect(from exchange: inout Exchange, limit: Int, _ share: inout BodyBudget.Share)
     async throws -> ByteBuffer
   {
     var collected = ByteBuffer()
     var count = 0
-    while let part = try await parts.next() {
+    while let part = try await exchange.readBody() {
       count += part.readableBytes
       if count <= limit {
         try share.grow(to: count)
@@ -147,15 +168,9 @@ extension Problem {
   }
 }
 
-extension Response {
+extension HubResponse {
   /// The response to OPTIONS (RFC 9110, section 9.3.7).
-  fileprivate static func options(_ methods: [HTTPRequest.Method]) -> Response {
-    Response(status: .noContent, headers: [.allow: methods.map(\.rawValue).joined(separator: ", ")])
-  }
-
-  /// The response to HEAD. It keeps `Content-Length` if that is known (RFC 9110, section 9.3.2).
-  fileprivate var withoutContent: Response {
-    if body.contentLength != nil { return Response(status: status, headers: headers) }
-    return Response(status: status, headers: headers, body: ResponseBody { writer in try await writer.finish(nil) })
+  fileprivate static func options(_ methods: [HTTPRequest.Method]) -> HubResponse {
+    HubResponse(status: .noContent, headers: [.allow: methods.map(\.rawValue).joined(separator: ", ")], body: .none)
   }
 }

@@ -30,10 +30,6 @@ final class Route: Sendable {
   var answers: ResponseSchema { schemas.answers }
   /// The names of the fields in ``takes``.
   var names: Set<UTF8String> { schemas.names }
-  /// Whether the fast path may serve it: it responds with JSON only, and waits only if the request has `wait_ms`.
-  var isFastPathEligible: Bool { schemas.isFastPathEligible }
-  /// Whether the body may have `wait_ms`.
-  var takesWait: Bool { schemas.takesWait }
 
   private var schemas: Schemas { madeSchemas.load() ?? madeSchemas.storeIfNil(makeSchemas()) }
 
@@ -54,7 +50,7 @@ final class Route: Sendable {
     self.query = query
     self.isConditional = isConditional
     self.handler = handler
-    makeSchemas = { Schemas(path: path, takes: takes(), answers: answers()) }
+    makeSchemas = { Schemas(takes: takes(), answers: answers()) }
     segments = path.split(separator: "/").compactMap {
       $0.hasPrefix("{") ? String($0.dropFirst().dropLast()) : nil
     }
@@ -77,15 +73,10 @@ private final class Schemas: Sendable {
   let takes: [JSONSchema.Field]?
   let answers: ResponseSchema
   let names: Set<UTF8String>
-  let isFastPathEligible: Bool
-  let takesWait: Bool
 
-  init(path: String, takes: [JSONSchema.Field]?, answers: ResponseSchema) {
+  init(takes: [JSONSchema.Field]?, answers: ResponseSchema) {
     self.takes = takes
     self.answers = answers
     names = Set((takes ?? []).map { UTF8String($0.name) })
-    isFastPathEligible =
-      answers.fields != nil && answers.types.isEmpty && !names.contains("timeout_ms") && path != "/mcp"
-    takesWait = names.contains("wait_ms")
   }
 }

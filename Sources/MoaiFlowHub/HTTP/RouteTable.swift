@@ -1,6 +1,6 @@
 import HTTPTypes
 
-/// Finds the routes for a path. The router, the fast path and the MCP tools all use this one matcher.
+/// Finds the routes for a path. The router and the MCP tools both use this one matcher.
 ///
 /// Matching ignores the method. If several templates fit, the one with a literal in the first differing segment wins,
 /// so `tasks/claim` is never taken for the task `claim`. A parameter never matches an empty segment.

@@ -24,8 +24,7 @@ extension HubRequest {
       cancel()
       throw Problem(SwarmError.closed)
     }
-    let disconnect = try? await channel.disconnect()
-    disconnect?.onDisconnect(cancel)
+    client.onDisconnect(cancel)
     let outcome = await withTaskCancellationHandler {
       await withGracefulShutdownHandler {
         await task.result
@@ -35,7 +34,7 @@ extension HubRequest {
     } onCancel: {
       cancel()
     }
-    disconnect?.forget()
+    client.forgetCallback()
     let end = hub.waits.end(of: number, orElse: hub.swarms.end(of: swarm))
     hub.waits.remove(number)
     // Clients recognize the last four words, and repeat the wait with a new token.

@@ -78,7 +78,7 @@ final class MCPBackend: Sendable {
       method: route.method, path: path, segments: parameters, query: QueryItems(request.query),
       headers: [.idempotencyKey: key + request.step], caller: origin.caller,
       body: request.body.map { ByteBuffer(bytes: JSONWriter.bytes($0)) } ?? ByteBuffer(), fields: route.names,
-      channel: origin.channel, derivedFrom: request.derivedFrom, isToolCall: true)
+      client: origin.client, derivedFrom: request.derivedFrom, isToolCall: true)
     func handle() async throws -> HubResponse { try await route.handler(parsed, hub) }
     let response =
       if let rules = AgentRules(for: origin) { try await rules.handle(parsed, for: route, at: hub, handle) } else {

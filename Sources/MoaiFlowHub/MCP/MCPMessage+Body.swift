@@ -1,5 +1,4 @@
 import HTTPTypes
-import Hummingbird
 import MoaiFlow
 import NIOCore
 
@@ -9,12 +8,12 @@ extension MCPMessage {
 
   /// Reads the body of a request. If it is too long, only its ID and method are kept.
   static func collect(
-    _ parts: inout RequestBody.AsyncIterator, _ configuration: HubConfiguration, _ share: inout BodyBudget.Share
+    from exchange: inout Exchange, _ configuration: HubConfiguration, _ share: inout BodyBudget.Share
   ) async throws -> (body: ByteBuffer, tooLong: MCPMessage?) {
     var collected = ByteBuffer()
     var scanner = MessageScanner()
     var isTooLong = false
-    while let part = try await parts.next() {
+    while let part = try await exchange.readBody() {
       if !isTooLong, collected.readableBytes + part.readableBytes <= configuration.bodyBytes {
         try share.grow(to: collected.readableBytes + part.readableBytes)
         if collected.readableBytes == 0 { collected = part } else { collected.writeImmutableBuffer(part) }

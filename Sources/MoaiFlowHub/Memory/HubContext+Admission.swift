@@ -1,5 +1,4 @@
 import HTTPTypes
-import Hummingbird
 import MoaiFlow
 import NIOCore
 import Synchronization
@@ -30,15 +29,14 @@ extension HubContext {
       response = try await answer(
         request, of: caller, by: route, segments, body, parsedSwarm: swarmInPath, tooLong: tooLong)
       if case .stream(let stream) = response.body {
-        response.body = .stream(
-          ResponseBody { writer in
-            defer { pin?.release() }
-            try await stream.write(writer)
-          })
+        response.body = .stream { writer in
+          defer { pin?.release() }
+          try await stream(writer)
+        }
       }
     }
     if swarms.memory != nil, case .json(let value) = response.body {
-      response.memory = try await reserveOutput(for: value, of: route, Outbox(self, name, request.channel))
+      response.memory = try await reserveOutput(for: value, of: route, Outbox(self, name, request.client.channel))
     }
     return response
   }

@@ -1,4 +1,3 @@
-import Hummingbird
 import MoaiFlow
 import NIOCore
 

@@ -1,6 +1,5 @@
 import Foundation
 import HTTPTypes
-import Hummingbird
 import MoaiFlow
 import NIOCore
 
@@ -20,12 +19,11 @@ enum BackupFile {
     let stamp = hub.now()
     var response = HubResponse(
       body: .file(
-        ResponseBody { writer in
+        { writer in
           while let part = try file.read(upToCount: chunk), !part.isEmpty {
             try await writer.write(ByteBuffer(bytes: part))
           }
           try file.close()
-          try await writer.finish(nil)
         }, type: "application/vnd.sqlite3"))
     response.headers[.contentDisposition] = "attachment; filename=\"moai-flow-\(stamp).sqlite\""
     return response

@@ -86,7 +86,7 @@ extension Route {
       }
       let caller = try await hub.access.caller(of: [.authorization: "Bearer \(token)"], now: hub.now())
       if case .anybody = caller {
-        if let refusal = hub.peers[request.channel].refusal { throw refusal }
+        if let refusal = request.client.peer.refusal { throw refusal }
         return .json(session(of: caller, hub).json)
       }
       let parts = try PageSession(token: token)

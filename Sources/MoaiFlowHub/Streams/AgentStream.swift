@@ -1,5 +1,4 @@
 import HTTPTypes
-import Hummingbird
 import MoaiCRDT
 import MoaiFlow
 import NIOCore
@@ -38,16 +37,16 @@ struct AgentStream: Sendable {
     if let since { try await swarm.requirePast(since) }
     let stream = AgentStream(
       swarm: swarm, agent: agent, since: since, hub: hub, caller: request.caller,
-      outbox: Outbox(hub, swarm.name, request.channel))
-    return HubResponse(body: .stream(ResponseBody { writer in try await stream.write(to: &writer) }))
+      outbox: Outbox(hub, swarm.name, request.client.channel))
+    return HubResponse(body: .stream { writer in try await stream.write(to: writer) })
   }
 
-  private func write(to writer: inout any ResponseBodyWriter) async throws {
+  private func write(to writer: ResponseWriter) async throws {
     guard let number = hub.streams.add(mailbox, of: caller) else {
       try await writer.write(contentsOf: [
         ServerSentEvent.preamble, ServerSentEvent.end(hub.streams.isEnding ? .shutdown : .overflow),
       ])
-      return try await writer.finish(nil)
+      return
     }
     outbox.watch(mailbox)
     let session = await swarm.coordinator.register(
@@ -55,10 +54,10 @@ struct AgentStream: Sendable {
     let end: Result<StreamEnd, any Error>
     do {
       try await writer.write(ServerSentEvent.preamble)
-      try await watchAgents(&writer)
+      try await watchAgents(writer)
       end = .success(
         try await withGracefulShutdownHandler {
-          try await follow(number, &writer)
+          try await follow(number, writer)
         } onGracefulShutdown: { [streams = hub.streams, mailbox] in
           streams.beginEnding()
           mailbox.end(nil)
@@ -70,11 +69,10 @@ struct AgentStream: Sendable {
     mailbox.end(nil)
     await swarm.coordinator.unregister(agent, session: session)
     try await writer.write(ServerSentEvent.end(try end.get()))
-    try await writer.finish(nil)
   }
 
   /// Tells what was done to agents since the last session, and has the rest told as it comes.
-  private func watchAgents(_ writer: inout any ResponseBodyWriter) async throws {
+  private func watchAgents(_ writer: ResponseWriter) async throws {
     await swarm.hearStream(of: agent)
     let watcher = AgentWatcher { [mailbox, agent, events = hub.news] news in
       if case .leaseLost(let holder, _, _, _) = news, holder != agent { return true }
@@ -105,12 +103,12 @@ struct AgentStream: Sendable {
     return buffer
   }
 
-  private func follow(_ number: Int, _ writer: inout any ResponseBodyWriter) async throws -> StreamEnd {
+  private func follow(_ number: Int, _ writer: ResponseWriter) async throws -> StreamEnd {
     while true {
       switch await mailbox.take() {
       case .elements(let events):
         var batch = EventBatch(outbox)
-        try await batch.write(events, to: &writer)
+        try await batch.write(events, to: writer)
       case .poked: try await writer.write(ServerSentEvent.comment)
       case .overflowed: return .overflow
       case .ended:

@@ -1,5 +1,4 @@
 import HTTPTypes
-import Hummingbird
 import MoaiCRDT
 import MoaiFlow
 import NIOCore
@@ -34,21 +33,21 @@ struct ChangeStream: Sendable {
     // Waits for what the reader wants it to have seen.
     if try request.freshness() != nil { _ = try await hub.answer(.status, of: swarm, to: request) }
     // Nobody would read what waits for a HEAD.
-    if request.method == .head { return HubResponse(body: .stream(ResponseBody { try await $0.finish(nil) })) }
+    if request.method == .head { return HubResponse(body: .stream { _ in }) }
     let first = try await swarm.attach(at: start, matching: filter)
     let stream = ChangeStream(
       swarm: swarm, start: start, filter: filter, hub: hub, caller: request.caller,
-      outbox: Outbox(hub, swarm.name, request.channel))
+      outbox: Outbox(hub, swarm.name, request.client.channel))
     return HubResponse(
-      body: .stream(ResponseBody { writer in try await stream.write(first, to: &writer) }))
+      body: .stream { writer in try await stream.write(first, to: writer) })
   }
 
-  private func write(_ first: FeedAttachment, to writer: inout any ResponseBodyWriter) async throws {
+  private func write(_ first: FeedAttachment, to writer: ResponseWriter) async throws {
     try await writer.write(ServerSentEvent.preamble)
     var attached = first
     var place = attached.cursor
     while true {
-      try await write(attached.batches, to: &writer)
+      try await write(attached.batches, to: writer)
       if let cursor = attached.batches.last?.cursor { place = cursor }
       guard let next = attached.next else { break }
       attached = try await swarm.attach(at: .page(next), matching: filter)
@@ -57,37 +56,36 @@ struct ChangeStream: Sendable {
     defer { mailbox.end(nil) }
     outbox.watch(mailbox)
     guard let number = hub.streams.add(mailbox, of: caller) else {
-      try await end(hub.streams.isEnding ? .shutdown : .overflow, &writer)
+      try await end(hub.streams.isEnding ? .shutdown : .overflow, writer)
       return
     }
     defer { hub.streams.remove(number) }
     // A reader without a place, whose connection breaks before the first change, would come back at what is the head by then.
     if start == .head { try await writer.write(ServerSentEvent.progress(place)) }
     let end = try await withGracefulShutdownHandler {
-      try await follow(mailbox, number, from: place, &writer)
+      try await follow(mailbox, number, from: place, writer)
     } onGracefulShutdown: { [streams = hub.streams] in
       streams.beginEnding()
       mailbox.end(nil)
     }
-    try await self.end(end, &writer)
+    try await self.end(end, writer)
   }
 
-  private func end(_ reason: StreamEnd, _ writer: inout any ResponseBodyWriter) async throws {
+  private func end(_ reason: StreamEnd, _ writer: ResponseWriter) async throws {
     try await writer.write(ServerSentEvent.end(reason))
-    try await writer.finish(nil)
   }
 
   /// Writes what comes until it ends; all that waits goes out at once.
   private func follow(
-    _ mailbox: FeedMailbox, _ number: Int, from place: Cursor, _ writer: inout any ResponseBodyWriter
+    _ mailbox: FeedMailbox, _ number: Int, from place: Cursor, _ writer: ResponseWriter
   ) async throws -> StreamEnd {
     var place = place
     while true {
       switch await mailbox.take() {
       case .elements(let batches):
-        try await write(batches, to: &writer)
+        try await write(batches, to: writer)
         place = batches.last { $0.cursor != nil }?.cursor ?? place
-      case .poked: place = try await say(place, mailbox, &writer)
+      case .poked: place = try await say(place, mailbox, writer)
       case .overflowed: return .overflow
       case .ended(nil): return hub.streams.end(of: number, orElse: hub.swarms.end(of: swarm.name))
       case .ended: return .shutdown
@@ -97,7 +95,7 @@ struct ChangeStream: Sendable {
 
   /// Tells that the stream lives; one that is filtered also how far the swarm has come without it.
   private func say(
-    _ place: Cursor, _ mailbox: FeedMailbox, _ writer: inout any ResponseBodyWriter
+    _ place: Cursor, _ mailbox: FeedMailbox, _ writer: ResponseWriter
   ) async throws -> Cursor {
     guard filter != .all, let now = await swarm.place(of: mailbox), now.revision > place.revision else {
       try await writer.write(ServerSentEvent.comment)
@@ -107,20 +105,20 @@ struct ChangeStream: Sendable {
     return now
   }
 
-  private func write(_ batches: [ChangeBatch], to writer: inout any ResponseBodyWriter) async throws {
+  private func write(_ batches: [ChangeBatch], to writer: ResponseWriter) async throws {
     var events = EventBatch(outbox)
     for batch in batches {
       let entry = batch.agent == nil ? nil : batch.cursor
       if let known = entry.flatMap({ hub.events[$0, filter] }) {
-        try await events.add(known, to: &writer)
+        try await events.add(known, to: writer)
         continue
       }
-      try await events.add(batch.json, to: &writer) { data in
+      try await events.add(batch.json, to: writer) { data in
         let event = ServerSentEvent.buffer(batch.isSnapshot ? "snapshot" : "change", id: batch.cursor, data)
         if let entry { hub.events.store(event, at: entry, filter) }
         return event
       }
     }
-    try await events.flush(to: &writer)
+    try await events.flush(to: writer)
   }
 }

@@ -1,4 +1,4 @@
-import Hummingbird
+import HTTPTypes
 import MoaiCRDT
 import MoaiFlow
 import NIOCore
@@ -23,37 +23,35 @@ struct CopyStream: Sendable {
     let stream = CopyStream(
       id: id, heartbeat: heartbeat.map { .milliseconds($0) }, swarm: try await hub.swarm(of: request),
       request: request, hub: hub)
-    return HubResponse(body: .stream(ResponseBody { writer in try await stream.write(to: &writer) }))
+    return HubResponse(body: .stream { writer in try await stream.write(to: writer) })
   }
 
-  private func write(to writer: inout any ResponseBodyWriter) async throws {
+  private func write(to writer: ResponseWriter) async throws {
     try await writer.write(ServerSentEvent.preamble)
     var end = hub.streams.isEnding ? StreamEnd.shutdown : .overflow
     if let feed = try? await swarm.connectCopies(on: id, rights: request.caller.personalRights) {
       let result: Result<StreamEnd, any Error>
-      do { result = .success(try await serve(feed, &writer)) } catch { result = .failure(error) }
+      do { result = .success(try await serve(feed, writer)) } catch { result = .failure(error) }
       await feed.close(isGone: !hub.streams.isEnding)
       end = try result.get()
     }
     try await writer.write(ServerSentEvent.end(end))
-    try await writer.finish(nil)
   }
 
-  private func serve(_ feed: CopyFeed, _ writer: inout any ResponseBodyWriter) async throws -> StreamEnd {
+  private func serve(_ feed: CopyFeed, _ writer: ResponseWriter) async throws -> StreamEnd {
     let mailbox = feed.mailbox
     guard let number = hub.streams.add(mailbox, of: request.caller) else {
       return hub.streams.isEnding ? .shutdown : .overflow
     }
-    let outbox = Outbox(hub, swarm.name, request.channel)
+    let outbox = Outbox(hub, swarm.name, request.client.channel)
     outbox.watch(mailbox)
-    let departure = try? await request.channel.disconnect()
-    departure?.onDisconnect { mailbox.end(nil) }
+    request.client.onDisconnect { mailbox.end(nil) }
     let heartbeats = heartbeat.map { interval in
       Task { while (try? await Task.sleep(for: interval)) != nil { mailbox.poke() } }
     }
     defer {
       heartbeats?.cancel()
-      departure?.forget()
+      request.client.forgetCallback()
       hub.streams.remove(number)
     }
     try await writer.write(buffer(of: .ready))
@@ -64,10 +62,10 @@ struct CopyStream: Sendable {
           var batch = EventBatch(outbox)
           while let event = await events.next() {
             let (name, data) = event.json
-            try await batch.add(data, to: &writer) { ServerSentEvent.buffer(name, id: nil, $0) }
-            if events.mayWait { try await batch.flush(to: &writer) }
+            try await batch.add(data, to: writer) { ServerSentEvent.buffer(name, id: nil, $0) }
+            if events.mayWait { try await batch.flush(to: writer) }
           }
-          try await batch.flush(to: &writer)
+          try await batch.flush(to: writer)
         case .nothing: try await writer.write(ServerSentEvent.comment)
         case .interrupted: return .overflow
         case .ended: return hub.streams.end(of: number, orElse: hub.swarms.end(of: swarm.name))

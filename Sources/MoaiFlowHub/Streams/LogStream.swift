@@ -1,5 +1,4 @@
 import HTTPTypes
-import Hummingbird
 import MoaiFlow
 import NIOCore
 import ServiceLifecycle
@@ -29,31 +28,30 @@ struct LogStream: Sendable {
     let swarm = try await hub.swarm(of: request)
     let reader = try await hub.log(of: swarm, since: since, filter: try await request.logFilter(for: swarm))
     let stream = LogStream(
-      swarm: swarm, outbox: Outbox(hub, swarm.name, request.channel), hub: hub, caller: request.caller)
-    return HubResponse(body: .stream(ResponseBody { writer in try await stream.write(reader, to: &writer) }))
+      swarm: swarm, outbox: Outbox(hub, swarm.name, request.client.channel), hub: hub, caller: request.caller)
+    return HubResponse(body: .stream { writer in try await stream.write(reader, to: writer) })
   }
 
-  private func write(_ reader: LogReader, to writer: inout any ResponseBodyWriter) async throws {
+  private func write(_ reader: LogReader, to writer: ResponseWriter) async throws {
     try await writer.write(ServerSentEvent.preamble)
     let flag = StreamFlag()
     guard let number = hub.streams.add(flag, of: caller) else {
       try await writer.write(ServerSentEvent.end(hub.streams.isEnding ? .shutdown : .overflow))
-      return try await writer.finish(nil)
+      return
     }
     defer { hub.streams.remove(number) }
     let end = try await withGracefulShutdownHandler {
-      try await follow(reader, flag, &writer)
+      try await follow(reader, flag, writer)
     } onGracefulShutdown: { [streams = hub.streams] in
       streams.beginEnding()
     }
     try await writer.write(
       ServerSentEvent.end(hub.streams.end(of: number, orElse: end ?? hub.swarms.end(of: swarm.name))))
-    try await writer.finish(nil)
   }
 
   /// - Returns: why the stream ends, if that is its own decision.
   private func follow(
-    _ reader: LogReader, _ flag: StreamFlag, _ writer: inout any ResponseBodyWriter
+    _ reader: LogReader, _ flag: StreamFlag, _ writer: ResponseWriter
   ) async throws -> StreamEnd? {
     var reader = reader
     var last: Revision = 0
@@ -65,11 +63,11 @@ struct LogStream: Sendable {
         let cursor = Cursor(epoch: swarm.epoch, revision: last)
         var events = EventBatch(outbox)
         if isSelected {
-          try await events.add(item.summarized, to: &writer) { ServerSentEvent.buffer("entry", id: cursor, $0) }
+          try await events.add(item.summarized, to: writer) { ServerSentEvent.buffer("entry", id: cursor, $0) }
         } else {
-          try await events.add(ServerSentEvent.comment, to: &writer)
+          try await events.add(ServerSentEvent.comment, to: writer)
         }
-        try await events.flush(to: &writer)
+        try await events.flush(to: writer)
         quietSince = .now
         continue
       }

@@ -1,4 +1,4 @@
-import Hummingbird
+import HTTPTypes
 import MoaiCRDT
 import MoaiFlow
 import NIOCore
@@ -27,7 +27,7 @@ struct MessageStream: Sendable {
     let stream = MessageStream(hub: hub, request: request, speak: speak)
     // Proxies keep answers back until they have enough of them.
     return HubResponse(
-      headers: [.accelBuffering: "no"], body: .stream(ResponseBody { writer in try await stream.write(to: &writer) }))
+      headers: [.accelBuffering: "no"], body: .stream { writer in try await stream.write(to: writer) })
   }
 
   private init(hub: HubContext, request: HubRequest, speak: @escaping @Sendable (@escaping Tell) async -> Void) {
@@ -45,7 +45,7 @@ struct MessageStream: Sendable {
     func end(_ error: SwarmError?) { task.cancel() }
   }
 
-  private func write(to writer: inout any ResponseBodyWriter) async throws {
+  private func write(to writer: ResponseWriter) async throws {
     // It says nothing before the hub knows of it, and can end it.
     let permission = Mailbox<Never>(capacity: 1)
     let task = Task { [mailbox, speak] in
@@ -60,31 +60,29 @@ struct MessageStream: Sendable {
     }
     defer { task.cancel() }
     guard let number = hub.streams.add(Speaker(mailbox: mailbox, task: task), of: request.caller) else {
-      return try await writer.finish(nil)
+      return
     }
     permission.poke()
     defer { hub.streams.remove(number) }
-    let departure = try? await request.channel.disconnect()
-    departure?.onDisconnect { task.cancel() }
-    defer { departure?.forget() }
+    request.client.onDisconnect { task.cancel() }
+    defer { request.client.forgetCallback() }
     try await writer.write(ServerSentEvent.preamble)
     try await withGracefulShutdownHandler {
-      try await follow(&writer)
+      try await follow(writer)
     } onGracefulShutdown: { [streams = hub.streams] in
       streams.beginEnding()
       task.cancel()
     }
-    try await writer.finish(nil)
   }
 
-  private func follow(_ writer: inout any ResponseBodyWriter) async throws {
-    let outbox = Outbox(hub, request.caller.token?.swarm, request.channel)
+  private func follow(_ writer: ResponseWriter) async throws {
+    let outbox = Outbox(hub, request.caller.token?.swarm, request.client.channel)
     outbox.watch(mailbox)
     while true {
       switch await mailbox.take() {
       case .elements(let events):
         var batch = EventBatch(outbox)
-        try await batch.write(events, to: &writer)
+        try await batch.write(events, to: writer)
       case .poked: try await writer.write(ServerSentEvent.comment)
       case .overflowed, .ended: return
       }

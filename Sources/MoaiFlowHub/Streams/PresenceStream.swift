@@ -1,4 +1,4 @@
-import Hummingbird
+import HTTPTypes
 import MoaiFlow
 import NIOCore
 import ServiceLifecycle
@@ -10,7 +10,7 @@ struct PresenceStream: Sendable {
   private let agent: AgentID
   private let hub: HubContext
   private let caller: Caller
-  private let channel: any Channel
+  private let client: ClientConnection
 
   static func open(for request: HubRequest, _ hub: HubContext) async throws -> HubResponse {
     let agent = try request.agent()
@@ -21,39 +21,37 @@ struct PresenceStream: Sendable {
     let swarm = try await hub.swarm(of: request)
     guard try await swarm.agents.status(of: agent.description) != nil else { throw Problem(.agent(.unknown(agent))) }
     let stream = PresenceStream(
-      swarm: swarm, agent: agent, hub: hub, caller: request.caller, channel: request.channel)
-    return HubResponse(body: .stream(ResponseBody { writer in try await stream.write(to: &writer) }))
+      swarm: swarm, agent: agent, hub: hub, caller: request.caller, client: request.client)
+    return HubResponse(body: .stream { writer in try await stream.write(to: writer) })
   }
 
-  private func write(to writer: inout any ResponseBodyWriter) async throws {
+  private func write(to writer: ResponseWriter) async throws {
     let watch = await swarm.watchEnd()
     guard let mailbox = watch, let number = hub.streams.add(mailbox, of: caller) else {
       watch?.end(nil)
       try await writer.write(contentsOf: [
         ServerSentEvent.preamble, ServerSentEvent.end(hub.streams.isEnding ? .shutdown : .overflow),
       ])
-      return try await writer.finish(nil)
+      return
     }
-    let departure = try? await channel.disconnect()
-    departure?.onDisconnect { mailbox.end(nil) }
+    client.onDisconnect { mailbox.end(nil) }
     await swarm.connect(agent)
     let end: Result<StreamEnd, any Error>
     do {
       try await writer.write(ServerSentEvent.preamble)
-      end = .success(try await follow(mailbox, number, &writer))
+      end = .success(try await follow(mailbox, number, writer))
     } catch {
       end = .failure(error)
     }
-    departure?.forget()
+    client.forgetCallback()
     mailbox.end(nil)
     hub.streams.remove(number)
     await swarm.disconnect(agent)
     try await writer.write(ServerSentEvent.end(try end.get()))
-    try await writer.finish(nil)
   }
 
   private func follow(
-    _ mailbox: Mailbox<Never>, _ number: Int, _ writer: inout any ResponseBodyWriter
+    _ mailbox: Mailbox<Never>, _ number: Int, _ writer: ResponseWriter
   ) async throws -> StreamEnd {
     try await withGracefulShutdownHandler {
       while true {

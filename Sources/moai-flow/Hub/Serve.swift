@@ -158,7 +158,6 @@ struct Serve: AsyncParsableCommand {
     let projectName = Project.name(ofDataFolder: settings.data)
     configuration.projectName = projectName
     // For tests, which hold both ways against the same expectations.
-    configuration.hasShortWay = ProcessInfo.processInfo.environment["MOAI_FLOW_SHORT_WAY"] != "off"
     let metrics = MetricsRegistry()
     MetricsSystem.bootstrap(metrics)
     configuration.metrics = metrics

@@ -1,38 +1,9 @@
 import CoreMetrics
 import Dispatch
 import HTTPTypes
-import Hummingbird
 import Synchronization
 
-/// Counts requests and measures how long they take, by route, method and status; and how many are under way.
-///
-/// A request is over when its answer is written, or dropped: the client has left, or wanted only its head. A middleware that
-/// waits for the last byte of every answer would count those as under way for ever.
-struct RequestMetrics: RouterMiddleware {
-  private static let methods: Set<HTTPRequest.Method> = [
-    .get, .head, .put, .post, .delete, .patch, .options, .trace,
-  ]
-
-  let meters: RequestMeters
-
-  func handle(
-    _ request: Request, context: HubRequestContext, next: (Request, HubRequestContext) async throws -> Response
-  ) async throws -> Response {
-    // Of methods that a client makes up there is no end, of series there is.
-    let method = RequestMetrics.methods.contains(request.method) ? request.method.rawValue : "_OTHER"
-    let measurement = RequestMeasurement(under: meters.active(method))
-    var response = try await next(request, context)
-    measurement.answered(meters.of(context.endpointPath ?? "Unknown", method, response.status))
-    let body = response.body
-    response.body = ResponseBody(contentLength: body.contentLength) { writer in
-      defer { measurement.end() }
-      try await body.write(writer)
-    }
-    return response
-  }
-}
-
-/// One request, from its arrival to the end of its answer.
+/// Measures one request, from its arrival until its response is written or dropped.
 final class RequestMeasurement: Sendable {
   private struct State {
     var series: RequestMeters.Series?
@@ -66,7 +37,7 @@ final class RequestMeasurement: Sendable {
   }
 }
 
-/// The series of all requests so far. Their names and labels are those of Hummingbird's own metrics.
+/// The counts and durations of requests by route, method and status, and the number of those in progress.
 final class RequestMeters: Sendable {
   struct Series: Sendable {
     let count: Counter
@@ -89,6 +60,14 @@ final class RequestMeters: Sendable {
   private let known = Mutex(Known())
 
   init() {}
+
+  /// The label of a method. Rare methods share one, so that clients cannot create many series.
+  static func label(of method: HTTPRequest.Method) -> String {
+    switch method {
+    case .get, .post, .put, .delete, .patch, .head, .options, .trace: method.rawValue
+    default: "_OTHER"
+    }
+  }
 
   func active(_ method: String) -> Meter {
     known.withLock { known in

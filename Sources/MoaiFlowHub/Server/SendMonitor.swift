@@ -1,16 +1,13 @@
-import HTTPTypes
 import MoaiFlow
 import NIOCore
-import NIOHTTPTypes
 import Synchronization
 
 /// Watches a connection whose client reads more slowly than the hub writes.
 ///
 /// It holds the memory reservations of the unsent bytes, and closes the connection if its reader has stalled. The client
 /// of a stream then resumes. It costs nothing while the channel is writable.
-final class SendMonitor: ChannelDuplexHandler, RemovableChannelHandler {
+final class SendMonitor: ChannelInboundHandler {
   typealias InboundIn = NIOAny
-  typealias OutboundIn = HTTPResponsePart
 
   static let interval = TimeAmount.seconds(1)
   /// The checks after which a reader counts as stalled while other work needs its memory.
@@ -28,7 +25,8 @@ final class SendMonitor: ChannelDuplexHandler, RemovableChannelHandler {
   private let stallLimit: TimeAmount
   private let memory: HubMemory?
   private let streams: StreamBacklog
-  private var isStream = false
+  /// Whether the current response is an event stream.
+  var isStream = false
   private var backlog: Backlog?
   private var reservations: [MemoryAccount.Reservation] = []
 
@@ -40,13 +38,6 @@ final class SendMonitor: ChannelDuplexHandler, RemovableChannelHandler {
   /// Keeps a reservation until the channel has sent nearly all that was written so far.
   func holdUntilSent(_ reservation: MemoryAccount.Reservation) {
     if backlog == nil { reservation.release() } else { reservations.append(reservation) }
-  }
-
-  func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
-    if case .head(let head) = unwrapOutboundIn(data) {
-      isStream = head.headerFields[.contentType] == "text/event-stream"
-    }
-    context.write(data, promise: promise)
   }
 
   func channelWritabilityChanged(context: ChannelHandlerContext) {

@@ -1,37 +1,9 @@
 import HTTPTypes
-import Hummingbird
 import Logging
 import MoaiFlow
 import NIOCore
-import NIOHTTP1
 
-/// A request head as received, shared by the router and the fast path.
-///
-/// Both must call `admit`, `caller(of:for:)` and `answer` on ``HubContext`` in that order, so that they check the same
-/// things.
-final class RequestHead: Sendable {
-  let method: HTTPRequest.Method
-  /// Without the query, percent-encoded.
-  let path: String
-  let query: String?
-  let headers: HTTPFields
-  /// From `Host`.
-  let authority: String?
-  let channel: any Channel
-
-  init(
-    method: HTTPRequest.Method, path: String, query: String?, headers: HTTPFields, authority: String?,
-    channel: any Channel
-  ) {
-    self.method = method
-    self.path = path
-    self.query = query
-    self.headers = headers
-    self.authority = authority
-    self.channel = channel
-  }
-}
-
+// `HubRouter` calls `admit`, `caller` and then, through `serve`, `answer`.
 extension HubContext {
   /// Rejects a request with a foreign origin, another hub's ID or an empty path segment.
   func admit(_ request: RequestHead) throws(Problem) {
@@ -70,7 +42,7 @@ extension HubContext {
       }
       caller = .stranger
     }
-    if case .anybody = caller, let refusal = peers[request.channel].refusal {
+    if case .anybody = caller, let refusal = request.client.peer.refusal {
       guard route.permission == .none else { throw refusal }
       caller = .stranger
     }
@@ -104,7 +76,7 @@ extension HubContext {
     let parsed = HubRequest(
       method: request.method, path: request.path, segments: segments,
       query: try QueryItems(request.query, allowing: route.query), headers: request.headers, caller: caller,
-      body: body, fields: route.names, channel: request.channel, parsedSwarm: parsedSwarm, tooLong: tooLong)
+      body: body, fields: route.names, client: request.client, parsedSwarm: parsedSwarm, tooLong: tooLong)
     if route.segments.contains("swarm") {
       let swarm = try parsed.swarmInPath()
       try caller.require(swarm)
@@ -135,20 +107,11 @@ extension HubContext {
 
   /// Converts an error to a problem document, and logs internal errors.
   func problem(for error: any Error, at path: String) -> Problem {
-    switch error {
-    case is HTTPParserError: return Problem(.badRequest, "malformed", "the body does not match its headers")
-    case is BodyTimeoutHandler.TimedOut:
-      var problem = Problem(
-        .requestTimeout, "request_timeout", "the body took longer than \(configuration.idleTimeout)")
-      problem.closesConnection = true
-      return problem
-    default:
-      let problem = Problem(any: error)
-      if problem.code == "internal" {
-        logger.error("a request failed", metadata: ["path": "\(path)", "error": "\(error)"])
-      }
-      return problem
+    let problem = Problem(any: error)
+    if problem.code == "internal" {
+      logger.error("a request failed", metadata: ["path": "\(path)", "error": "\(error)"])
     }
+    return problem
   }
 
   /// Rejects a path with `//` or a trailing slash.

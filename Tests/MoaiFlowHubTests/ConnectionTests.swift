@@ -5,37 +5,22 @@ import Testing
 
 @testable import ProcessTestSupport
 
-/// Requests that are read from their bytes get the same answers as those that go through the parser and the router.
-@Suite("the short way of requests", .processes, .serialized)
-struct FastPathTests {
-  /// A hub on a copy of one folder, so that both ways tell the same cursors.
-  private struct Way {
-    private let folder = try? TemporaryFolder()
-    let hub: HubProcess
+@Suite("a hub's connections", .processes, .serialized)
+struct ConnectionTests {
+  /// Sends bytes, closes the output, and returns all that the hub sends until the connection ends.
+  private static func response(to text: String, from hub: HubProcess) throws -> String {
+    try response(to: Array(text.utf8), from: hub)
+  }
 
-    init(_ seed: MoaiFlowProcess, isShort: Bool) throws {
-      let folder = try #require(folder)
-      try FileManager.default.copyItem(atPath: seed.folder, toPath: folder.path + "/data")
-      var moai = MoaiFlowProcess(folder)
-      moai.environment["MOAI_FLOW_SHORT_WAY"] = isShort ? "on" : "off"
-      hub = try HubProcess(moai)
-    }
+  private static func response(to bytes: [UInt8], from hub: HubProcess) throws -> String {
+    let connection = try HubConnection(port: hub.port)
+    try connection.send(bytes)
+    connection.finish()
+    return String(decoding: try connection.readToEnd(), as: UTF8.self)
+  }
 
-    /// What comes until the connection ends, without what differs from answer to answer.
-    func answer(to bytes: [UInt8]) throws -> String {
-      let connection = try HubConnection(port: hub.port)
-      try connection.send(bytes)
-      connection.finish()
-      let text = String(decoding: try connection.readToEnd(), as: UTF8.self)
-      let lines = text.components(separatedBy: "\r\n").filter {
-        !$0.lowercased().hasPrefix("x-request-id:") && !$0.lowercased().hasPrefix("date:")
-      }
-      // The order of headers means nothing, nor does the text behind a status.
-      return lines.sorted().joined(separator: "\n").replacing(/(HTTP\/1.1 [0-9]+).*/) { $0.1 }.replacing(
-        /"(timestamp|id)": "[^"]*"/, with: ""
-      )
-      .replacing("127.0.0.1:\(hub.port)", with: "here")
-    }
+  private static func statuses(in text: String) -> [Int] {
+    text.matches(of: /HTTP\/1\.[01] ([0-9]{3})/).compactMap { Int($0.1) }
   }
 
   private static func request(_ line: String, _ headers: String = "", _ body: String = "") -> String {
@@ -55,34 +40,59 @@ struct FastPathTests {
     request("PUT \(swarm)/state/a%2Fb", "Idempotency-Key: \"k\"\r\n", #"{"agent_id": "a", "value": [1, "b"]}"#),
   ]
 
-  @Test("both ways answer alike, whatever is damaged on the way")
-  func sameAnswers() throws {
-    let seed = MoaiFlowProcess(try TemporaryFolder())
-    try seed("state", "set", "k", "1")
-    let (short, long) = (try Way(seed, isShort: true), try Way(seed, isShort: false))
-    let seeds = FastPathTests.seeds.map { Array($0.utf8) }
-    for (number, bytes) in seeds.enumerated() {
-      let (left, right) = (try short.answer(to: bytes), try long.answer(to: bytes))
-      #expect(left == right && left.contains("HTTP/1.1 "), "seed \(number)")
-    }
-    var damage = Damage(seeds: seeds, random: SplitMix64(seed: 9))
+  @Test("a damaged request gets a response that blames the client, and its connection ends")
+  func damagedRequests() throws {
+    let hub = try HubProcess()
+    var damage = Damage(seeds: Self.seeds.map { Array($0.utf8) }, random: SplitMix64(seed: 9))
     for _ in sample(0..<400) {
       let bytes = damage.next()
-      let (left, right) = (try short.answer(to: bytes), try long.answer(to: bytes))
-      #expect(left == right, "\(String(decoding: bytes, as: UTF8.self))")
+      let text = try Self.response(to: bytes, from: hub)
+      let request = String(decoding: bytes, as: UTF8.self)
+      #expect(text.hasPrefix("HTTP/1.") || request.allSatisfy(\.isNewline), "\(request)")
+      #expect(Self.statuses(in: text).allSatisfy { $0 < 500 || $0 == 501 }, "\(request)")
     }
+    #expect(try hub("GET", "/healthz").status == 200)
   }
 
-  @Test("answers keep the order of their requests, whichever way each takes")
+  @Test("a malformed request is answered after the earlier ones, and no later one is served")
+  func malformedInPipeline() throws {
+    let hub = try HubProcess()
+    let write = Self.request("PUT \(Self.swarm)/state/k", "", #"{"agent_id": "a", "value": 1}"#)
+    let broken = [
+      "GET / HTTP/1.1\r\nHo st: localhost\r\n\r\n", "GET / HTTP/1.1\r\n\r\n",
+      "PUT \(Self.swarm)/state/k HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n",
+    ]
+    for request in broken {
+      let text = try Self.response(to: Self.request("GET /healthz") + request + write, from: hub)
+      #expect(Self.statuses(in: text) == [200, 400], "\(text)")
+    }
+    let last = Self.request("GET /healthz", "Connection: close\r\n")
+    #expect(Self.statuses(in: try Self.response(to: last + write, from: hub)) == [200])
+    #expect(try hub("GET", "state/k").status == 404)
+  }
+
+  @Test("the body of a refused request is skipped, also when it looks like a request and comes after the response")
+  func refusedBody() throws {
+    let hub = try HubProcess()
+    let inner = Self.request("PUT \(Self.swarm)/state/k", "", #"{"agent_id": "a", "value": 1}"#)
+    let connection = try HubConnection(port: hub.port)
+    try connection.send("PUT /none HTTP/1.1\r\nHost: localhost\r\nContent-Length: \(inner.utf8.count)\r\n\r\n")
+    #expect(Self.statuses(in: String(decoding: try connection.read(), as: UTF8.self)) == [404])
+    try connection.send(inner + Self.request("GET \(Self.swarm)/state/k"))
+    connection.finish()
+    #expect(Self.statuses(in: String(decoding: try connection.readToEnd(), as: UTF8.self)) == [404])
+  }
+
+  @Test("responses keep the order of their requests")
   func pipelined() throws {
     let hub = try HubProcess()
     let paths = [
-      "/healthz", "/metrics", "\(FastPathTests.swarm)/state", "/", "/", "/healthz", "/openapi.json", "/readyz",
+      "/healthz", "/metrics", "\(Self.swarm)/state", "/", "/", "/healthz", "/openapi.json", "/readyz",
     ]
     for step in [1, 7, 1_000_000] {
       let connection = try HubConnection(port: hub.port)
       var bytes = Array(
-        (paths + ["/none"]).map { FastPathTests.request("GET \($0)", "X-Request-Id: at\($0.count)\r\n") }.joined().utf8)[
+        (paths + ["/none"]).map { Self.request("GET \($0)", "X-Request-Id: at\($0.count)\r\n") }.joined().utf8)[
           ...]
       while !bytes.isEmpty {
         try connection.send(Array(bytes.prefix(step)))
@@ -98,11 +108,11 @@ struct FastPathTests {
   @Test("a client that does not read is taken no further requests from, and has every answer once it does")
   func slowReader() throws {
     let hub = try HubProcess()
-    let state = "\(FastPathTests.swarm)/state"
+    let state = "\(Self.swarm)/state"
     try hub("PUT", "state/large", #"{"agent_id": "a", "value": "\#(String(repeating: "x", count: 500_000))"}"#)
     let connection = try HubConnection(port: hub.port)
-    let reads = String(repeating: FastPathTests.request("GET \(state)/large"), count: 30)
-    try connection.send(reads + FastPathTests.request("PUT \(state)/last", "", #"{"agent_id": "a", "value": 1}"#))
+    let reads = String(repeating: Self.request("GET \(state)/large"), count: 30)
+    try connection.send(reads + Self.request("PUT \(state)/last", "", #"{"agent_id": "a", "value": 1}"#))
     connection.finish()
     // A hub that went on would be through with them before it is with these.
     for _ in 0..<45 { try hub("GET", "state/large") }
@@ -119,7 +129,7 @@ struct FastPathTests {
     // At one of these counts the system has taken all answers but the last one.
     let connections = try (1...10).map { count in
       let connection = try HubConnection(port: hub.port)
-      let read = FastPathTests.request("GET \(FastPathTests.swarm)/state/large")
+      let read = Self.request("GET \(Self.swarm)/state/large")
       try connection.send(String(repeating: read, count: count))
       connection.finish()
       return connection
@@ -136,25 +146,14 @@ struct FastPathTests {
     for round in 1...3 {
       for connection in connections {
         let body = #"{"agent_id": "a", "ops": [{"op": "increment", "by": 1}]}"#
-        try connection.send(FastPathTests.request("POST \(FastPathTests.swarm)/state/n/ops", "", body))
+        try connection.send(Self.request("POST \(Self.swarm)/state/n/ops", "", body))
       }
       for connection in connections {
         let answer = String(decoding: try connection.read(), as: UTF8.self)
         #expect(answer.hasPrefix("HTTP/1.1 20"), "\(answer)")
       }
-      let value = try hub("GET", "\(FastPathTests.swarm)/state/n").json()["value"]
+      let value = try hub("GET", "\(Self.swarm)/state/n").json()["value"]
       #expect(value == .int(Int64(connections.count * round)))
     }
-  }
-
-  @Test("a short request is answered in one piece, which the router's answers are not made of")
-  func isTaken() throws {
-    let hub = try HubProcess()
-    let connection = try HubConnection(port: hub.port)
-    try connection.send(FastPathTests.request("GET /healthz"))
-    let answer = String(decoding: try connection.read(), as: UTF8.self)
-    let isShort = ProcessInfo.processInfo.environment["MOAI_FLOW_SHORT_WAY"] != "off"
-    // Only the short way writes the length last.
-    #expect(answer.contains(/\r\nContent-Length: [0-9]+\r\n\r\n/) == isShort, "\(answer)")
   }
 }

@@ -11,14 +11,6 @@ final class AcceptLimiter: ChannelOutboundHandler {
 
   private var isWaiting = false
 
-  static func install(on server: any Channel) async throws {
-    // Each connection needs its own check.
-    try await server.setOption(.maxMessagesPerRead, value: 1).get()
-    try await server.eventLoop.submit {
-      try server.pipeline.syncOperations.addHandler(AcceptLimiter(), position: .first)
-    }.get()
-  }
-
   func read(context: ChannelHandlerContext) {
     guard !isWaiting else { return }
     guard !OpenFileLimit.hasRoomForConnection else { return context.read() }
