@@ -62,12 +62,15 @@ struct ConnectionTests {
       "GET / HTTP/1.1\r\nHo st: localhost\r\n\r\n", "GET / HTTP/1.1\r\n\r\n",
       "PUT \(Self.swarm)/state/k HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n",
     ]
+    // These take several reads, which go on while the first request waits.
+    let writes = String(repeating: write, count: 200)
+    let wait = "GET \(Self.swarm)/state/k?at_least=1000&wait_ms=50"
     for request in broken {
-      let text = try Self.response(to: Self.request("GET /healthz") + request + write, from: hub)
-      #expect(Self.statuses(in: text) == [200, 400], "\(text)")
+      let text = try Self.response(to: Self.request(wait) + request + writes, from: hub)
+      #expect(Self.statuses(in: text) == [503, 400], "\(text)")
     }
-    let last = Self.request("GET /healthz", "Connection: close\r\n")
-    #expect(Self.statuses(in: try Self.response(to: last + write, from: hub)) == [200])
+    let last = Self.request(wait, "Connection: close\r\n")
+    #expect(Self.statuses(in: try Self.response(to: last + writes, from: hub)) == [503])
     #expect(try hub("GET", "state/k").status == 404)
   }
 
@@ -81,6 +84,22 @@ struct ConnectionTests {
     try connection.send(inner + Self.request("GET \(Self.swarm)/state/k"))
     connection.finish()
     #expect(Self.statuses(in: String(decoding: try connection.readToEnd(), as: UTF8.self)) == [404])
+  }
+
+  @Test("a hub that stops still sends the rest of a large response")
+  func shutdownDuringResponse() throws {
+    let hub = try HubProcess()
+    let size = 8_000_000
+    try hub("PUT", "state/large", #"{"agent_id": "a", "value": "\#(String(repeating: "x", count: size))"}"#)
+    let (reader, idle) = (try HubConnection(port: hub.port), try HubConnection(port: hub.port))
+    try idle.send(Self.request("GET /healthz"))
+    _ = try idle.read()
+    try reader.send(Self.request("GET \(Self.swarm)/state/large"))
+    let start = try reader.read()
+    kill(hub.running.process.processIdentifier, SIGTERM)
+    // The shutdown has begun once it closes the idle connection.
+    #expect(try idle.readToEnd().isEmpty)
+    #expect(start.count + (try reader.readToEnd().count) > size)
   }
 
   @Test("responses keep the order of their requests")

@@ -92,8 +92,8 @@ struct EmbeddedHubTests {
     let (ports, listening) = AsyncStream.makeStream(of: Int.self)
     let task = withTracer(tracer) { Task { try await hub.run(endedBy: []) { listening.yield($0) } } }
     let address = ProcessTestSupport.HubAddress(port: try #require(await ports.first { _ in true }))
-    try address("PUT", "state/k", #"{"agent_id": "a", "value": 1}"#)
-    try address("GET", "/none")
+    _ = try address.send("PUT", "state/k", #"{"agent_id": "a", "value": 1}"#)
+    _ = try address.send("GET", "/none")
     let spans = tracer.finishedSpans
     #expect(spans.map(\.operationName) == ["/v1/swarms/{swarm}/state/{state_key}", "HTTP GET route not found"])
     #expect(spans.map { $0.attributes.get("http.response.status_code") } == [.int64(201), .int64(404)])

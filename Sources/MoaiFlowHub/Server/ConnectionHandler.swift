@@ -125,6 +125,8 @@ final class ConnectionHandler: ChannelDuplexHandler {
   }
 
   func errorCaught(context: ChannelHandlerContext, error: any Error) {
+    // The decoder repeats this for each read after a parser error. The earlier requests still need their responses.
+    if case ByteToMessageDecoderError.dataReceivedInErrorState = error { return }
     guard let error = error as? HTTPParserError else { return context.close(promise: nil) }
     if let request = receiving {
       fail(request, with: .brokenBody)
@@ -184,7 +186,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
   /// Makes all the progress that is possible. Call it after each change of state.
   private func advance() {
     guard let context else { return }
-    if isShuttingDown, requests.first?.phase != .running { return context.close(promise: nil) }
+    if isShuttingDown, requests.first?.phase != .running { dropRequests() }
     if let first = requests.first, first.phase == .answered, first.isReceived || first.failure != nil {
       requests.removeFirst().bodyTimer?.cancel()
     }
@@ -263,7 +265,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
   private func end(_ context: ChannelHandlerContext) {
     guard !exchange(&isEnding, with: true) else { return }
     context.writeAndFlush(wrapOutboundOut(.byteBuffer(ByteBuffer()))).assumeIsolated().whenComplete { [self] _ in
-      context.close(mode: isInputClosed ? .all : .output, promise: nil)
+      context.close(mode: isInputClosed || isShuttingDown ? .all : .output, promise: nil)
       close(after: Self.lingerTime)
     }
   }

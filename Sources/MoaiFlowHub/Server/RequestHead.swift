@@ -21,18 +21,19 @@ final class RequestHead: Sendable {
     var headers = HTTPFields()
     headers.reserveCapacity(head.headers.count)
     var hosts: [String] = []
-    var (hasUpgrade, expectsContinue) = (false, false)
-    for field in head.headers {
-      guard let name = HTTPField.Name(field.name) else { throw Problem(HTTPParserError.invalidHeaderToken) }
+    var (changesProtocol, expectsContinue) = (method == .connect, false)
+    for line in head.headers {
+      guard let name = HTTPField.Name(line.name) else { throw Problem(HTTPParserError.invalidHeaderToken) }
+      let field = HTTPField(name: name, value: line.value)
       switch name {
       case .host:
         hosts.append(field.value)
         continue
-      case .upgrade: hasUpgrade = true
+      case .upgrade: changesProtocol = true
       case .expect: expectsContinue = field.value.lowercased() == "100-continue"
       default: break
       }
-      headers.append(HTTPField(name: name, value: field.value))
+      headers.append(field)
     }
     let isOld = head.version == .http1_0
     let target = RequestTarget(head.uri)
@@ -46,9 +47,9 @@ final class RequestHead: Sendable {
     query = target.query
     self.headers = headers
     self.expectsContinue = expectsContinue && !isOld
-    // The hub ignores `Upgrade` (RFC 9110, section 7.8), but SwiftNIO's decoder stops parsing after such a request.
+    // The hub never changes protocols (RFC 9110, section 7.8), but SwiftNIO's decoder stops after such a request.
     framing = ResponseFraming(
-      isOld: isOld, omitsBody: method == .head, isLast: isOld || !head.isKeepAlive || hasUpgrade)
+      isOld: isOld, omitsBody: method == .head, isLast: isOld || !head.isKeepAlive || changesProtocol)
     self.client = client
   }
 
@@ -70,17 +71,17 @@ final class RequestHead: Sendable {
   }
 }
 
-/// The parts of a path with a query, or of an absolute URL. A fragment is ignored.
+/// The parts of a path with a query, or of an absolute URL.
 private struct RequestTarget {
   var authority: String?
   var path: String
   var query: String?
 
   init(_ target: String) {
-    let (slash, mark, hash) = (UInt8(ascii: "/"), UInt8(ascii: "?"), UInt8(ascii: "#"))
+    let (slash, mark) = (UInt8(ascii: "/"), UInt8(ascii: "?"))
     path = target
-    if target.utf8.first == slash, !target.utf8.contains(where: { $0 == mark || $0 == hash }) { return }
-    var rest = target.utf8.prefix { $0 != hash }
+    if target.utf8.first == slash, !target.utf8.contains(mark) { return }
+    var rest = target.utf8[...]
     if let start = rest.firstIndex(of: mark) {
       query = String(decoding: rest[start...].dropFirst(), as: UTF8.self)
       rest = rest[..<start]
