@@ -4,7 +4,12 @@ extension SwarmState {
     var entry = entry
     let scope =
       if let edit = entry.action.copyEdit { handler.copyEdits[edit.number] } else { handler.scope(of: entry.author) }
-    entry.scope = scope?.filter(hasIssued)?.part(fencing: entry.action)
+    guard let scope else {
+      entry.scope = nil
+      return entry
+    }
+    // A reference to the method would copy the whole state.
+    entry.scope = scope.filter { hasIssued($0) }?.part(fencing: entry.action)
     return entry
   }
 

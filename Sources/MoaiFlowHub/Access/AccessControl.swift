@@ -78,7 +78,7 @@ final class AccessControl: Sendable {
   ///
   /// - Throws: 401 for a token that is none, or no longer; 429 for one that asks too much.
   func caller(of headers: HTTPFields, now: Int64) async throws(Problem) -> Caller {
-    let shown = headers[.authorization] ?? PageSession.authorization(in: headers)
+    let shown = headers.value(of: .authorization) ?? PageSession.authorization(in: headers)
     // Who shows a token to an open hub may have made its first one a moment ago.
     if isOpen, shown != nil { refresh() }
     if isOpen { return .anybody }

@@ -8,7 +8,7 @@ extension HubContext {
   /// Rejects a request with a foreign origin, another hub's ID or an empty path segment.
   func admit(_ request: RequestHead) throws(Problem) {
     try checkOrigin(of: request)
-    if let wanted = request.headers[.hubID], wanted != id {
+    if let wanted = request.headers.value(of: .hubID), wanted != id {
       throw Problem(.misdirectedRequest, "misdirected", "the request is addressed to a different hub")
     }
     try HubContext.checkSegments(of: request.path)

@@ -280,8 +280,8 @@ extension Swarm {
 }
 
 extension HTTPFields {
-  /// The same as `self[name]`, which puts all lines of a field together, though nearly every one comes once.
-  fileprivate func value(of name: HTTPField.Name) -> String? {
+  /// The same as `self[name]`, but several times as fast for a field that has one line.
+  func value(of name: HTTPField.Name) -> String? {
     var found: String?
     for field in self where field.name == name {
       guard found == nil else { return self[name] }

@@ -100,7 +100,7 @@ struct HubRouter {
     // An MCP client gets its error as a JSON-RPC response, which needs the ID from the body.
     let isMCP = route.path == "/mcp"
     let limit = route.takesValue ? hub.configuration.valueBodyBytes : hub.configuration.bodyBytes
-    if let length = head.headers[.contentLength].flatMap({ Int($0) }),
+    if let length = head.headers.value(of: .contentLength).flatMap({ Int($0) }),
       length > max(limit, isMCP ? MCPMessage.longestBody : 0)
     {
       throw self.tooLong(limit, closing: length > hub.configuration.discardedBytes)
@@ -142,13 +142,6 @@ struct HubRouter {
       .contentTooLarge, "too_large", "the body has more than \(limit) bytes")
     problem.closesConnection = closing
     return problem
-  }
-}
-
-extension Route {
-  /// Whether the body can hold the largest value of a key.
-  fileprivate var takesValue: Bool {
-    path == "/v1/merge" || path.hasSuffix("/edits") || path.contains("/state/{state_key}")
   }
 }
 

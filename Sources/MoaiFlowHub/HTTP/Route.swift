@@ -30,6 +30,8 @@ final class Route: Sendable {
   var answers: ResponseSchema { schemas.answers }
   /// The names of the fields in ``takes``.
   var names: Set<UTF8String> { schemas.names }
+  /// Whether the body can hold the largest value of a key.
+  var takesValue: Bool { schemas.takesValue }
 
   private var schemas: Schemas { madeSchemas.load() ?? madeSchemas.storeIfNil(makeSchemas()) }
 
@@ -50,7 +52,7 @@ final class Route: Sendable {
     self.query = query
     self.isConditional = isConditional
     self.handler = handler
-    makeSchemas = { Schemas(takes: takes(), answers: answers()) }
+    makeSchemas = { Schemas(path: path, takes: takes(), answers: answers()) }
     segments = path.split(separator: "/").compactMap {
       $0.hasPrefix("{") ? String($0.dropFirst().dropLast()) : nil
     }
@@ -73,10 +75,12 @@ private final class Schemas: Sendable {
   let takes: [JSONSchema.Field]?
   let answers: ResponseSchema
   let names: Set<UTF8String>
+  let takesValue: Bool
 
-  init(takes: [JSONSchema.Field]?, answers: ResponseSchema) {
+  init(path: String, takes: [JSONSchema.Field]?, answers: ResponseSchema) {
     self.takes = takes
     self.answers = answers
     names = Set((takes ?? []).map { UTF8String($0.name) })
+    takesValue = path == "/v1/merge" || path.hasSuffix("/edits") || path.contains("/state/{state_key}")
   }
 }
