@@ -27,7 +27,7 @@ import Testing
     ("post reservations", "reserve", ["names": "name", "purpose": "for", "scope": "-"]),
     ("post reservations/release", "release", [:]),
     ("put state/{state_key}", "state set", ["crdt_type": "type"]),
-    ("post tasks/claim", "tasks claim", ["separate_files": "-", "capability": "-", "steps": "-"]),
+    ("post tasks/claim", "tasks claim", ["separate_files": "-", "capability": "-", "steps": "-", "brief": "-"]),
     ("post tasks/{task}/renew", "tasks renew", [:]),
     (
       "post tasks/{task}/complete", "tasks complete",

@@ -157,7 +157,7 @@ class BatchTests(WorkerTestCase):
         self.assertGreaterEqual(sizes[1], 9)
         self.assertEqual(
             relay.bodies("claim")[0],
-            {"agent_id": "bob", "count": 10, "lease_ms": 60_000, "separate_files": True, "steps": True})
+            {"agent_id": "bob", "count": 10, "lease_ms": 60_000, "separate_files": True, "steps": True, "brief": True})
         self.assertEqual(relay.bodies("renew"), [])
 
     def test_large_results_are_split_into_several_requests(self) -> None:
