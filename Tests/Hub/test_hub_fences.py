@@ -199,3 +199,26 @@ def test_a_watch_responds_once_a_lease_is_lost(swarm: Swarm) -> None:
     assert (lost["token"], "cancelled" in lost["reason"]) == (swarm.token, True)
     status, problem = swarm.send("POST", "/tasks/watch", tokens=[swarm.token] * 1001)
     assert (status, problem["field"]) == (422, "/tokens")
+
+
+def test_a_lost_handler_that_resumes_from_the_confirmed_sum_does_not_block_another(swarm: Swarm) -> None:
+    """Rule 9.42: the drop back to the confirmed value is not an amount that the lost handler has subtracted."""
+    def step(old: int, new: int) -> list[dict[str, Any]]:
+        return [{"path": "/count", "old": old, "new": new}]
+
+    def send(*edits: dict[str, Any]) -> int:
+        ruled = [edit | {"rules": {"/count": "sum"}} for edit in edits]
+        return int(swarm.ok("POST", f"/copies/{copy}/edits", base=base, edits=ruled)["accepted"])
+
+    swarm.ok("POST", "/state/tally/merge", merge={"count": 1})
+    copy, lost = f"{next(NUMBERS):016x}", {"lease": swarm.token}
+    swarm.ok("POST", "/copies/open", stream=copy, copies=[{"copy_id": copy, "state_key": "tally"}])
+    base = swarm.ok("POST", f"/copies/{copy}/edits", edits=[])["cursor"]
+    swarm.unassign()
+    assert send({"n": 1, "patch": step(1, 501), "scope": lost}) == 1
+    # The copy learns of that rejection between its second and third edit.
+    assert send(
+        {"n": 2, "from": step(1, 501), "patch": step(501, 601), "follows_rejected": True, "scope": lost},
+        {"n": 3, "from": step(601, 1), "patch": step(1, 101), "scope": lost}) == 3
+    assert send({"n": 4, "from": step(1, 101), "patch": step(101, 102), "follows_rejected": True}) == 4
+    assert swarm.value("tally") == {"count": 2}

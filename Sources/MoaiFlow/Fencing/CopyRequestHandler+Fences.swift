@@ -42,22 +42,29 @@ extension CopyRequestHandler {
     else { return nil }
     let versions = await swarm.versions(of: swarm.snapshot(of: record.key))
     return await MergeLane.run(for: versions.epoch, bytes: versions.snapshot.size) { () -> GhostUpdate? in
-      var applier = StepApplier(valueBytes: size ?? start?.encodedSize ?? 0)
-      var (seen, written) = (start, start)
-      do {
-        for index in 0..<fenced.upperBound {
-          guard case .patch(let patch) = request.edits[index].content else { return nil }
-          written = try applier.apply(patch.from, to: written)
-          if index == fenced.lowerBound { seen = written }
-          written = try applier.apply(patch.steps, to: written)
-        }
-      } catch { return nil }
       let context = EditDependence.Context(
         stored: versions.currentValue(), rules: rules.adding(first.rules), schema: versions.snapshot.schema)
-      return EditDependence(
-        of: .init(copy: copy, number: request.edits[fenced.upperBound - 1].number), from: seen, to: written,
-        isMarked: first.followsRejected, followsUnknownRefusal: followsUnknownRefusal, ghosts: ghosts, in: context
-      ).update(ifRefusedFor: .invalid)
+      var applier = StepApplier(valueBytes: size ?? start?.encodedSize ?? 0)
+      var (seen, written, isMarked) = (start, start, false)
+      var update: GhostUpdate?
+      for index in 0..<fenced.upperBound {
+        guard case .patch(let patch) = request.edits[index].content else { return nil }
+        do {
+          written = try applier.apply(patch.from, to: written)
+          if index == fenced.lowerBound || !patch.from.isEmpty { (seen, isMarked) = (written, patch.followsRejected) }
+          written = try applier.apply(patch.steps, to: written)
+        } catch { return nil }
+        // A `from` is no change by the author, so the edits on each side of it leave their ghosts separately.
+        guard index >= fenced.lowerBound else { continue }
+        if index + 1 < fenced.upperBound, case .patch(let next) = request.edits[index + 1].content, next.from.isEmpty {
+          continue
+        }
+        update = EditDependence(
+          of: .init(copy: copy, number: request.edits[index].number), from: seen, to: written, isMarked: isMarked,
+          followsUnknownRefusal: update == nil && followsUnknownRefusal, ghosts: update?.ghosts ?? ghosts, in: context
+        ).update(ifRefusedFor: .invalid)
+      }
+      return update
     }
   }
 }
