@@ -62,7 +62,7 @@ struct ConnectionTests {
       "GET / HTTP/1.1\r\nHo st: localhost\r\n\r\n", "GET / HTTP/1.1\r\n\r\n",
       "PUT \(Self.swarm)/state/k HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n",
     ]
-    // These take several reads, which go on while the first request waits.
+    // The hub needs several reads for these, and makes them while the first request waits.
     let writes = String(repeating: write, count: 200)
     let wait = "GET \(Self.swarm)/state/k?at_least=1000&wait_ms=50"
     for request in broken {

@@ -54,7 +54,7 @@ extension CopyRequestHandler {
           if index == fenced.lowerBound || !patch.from.isEmpty { (seen, isMarked) = (written, patch.followsRejected) }
           written = try applier.apply(patch.steps, to: written)
         } catch { return nil }
-        // A `from` is no change by the author, so the edits on each side of it leave their ghosts separately.
+        // A `from` is not the author's change, so the edits before and after it leave separate ghosts.
         guard index >= fenced.lowerBound else { continue }
         if index + 1 < fenced.upperBound, case .patch(let next) = request.edits[index + 1].content, next.from.isEmpty {
           continue

@@ -9,7 +9,7 @@ struct RequestSpan: Sendable {
 
   private let span: any Span
 
-  /// Starts the span, as a child of the one that the request's headers name.
+  /// Starts the span. Its parent comes from the request's trace headers.
   ///
   /// - Parameter route: the path's template. Nil if no route matches.
   init(_ head: RequestHead, route: String?) {
